@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from statistics import median
-from typing import TypeVar
 
 from comparison_results import BASELINE, NAMES, Comparison, Footprint
 from end_to_end import Run
@@ -10,8 +9,6 @@ from tables import print_head, print_row
 
 MAX_LATE_SECONDS = 1.0
 RATIO = "Against Celery"
-
-T = TypeVar("T")
 
 
 def show_turn(name: str, run: Run, footprint: Footprint) -> None:
@@ -76,7 +73,7 @@ def _show_memory(rounds: Sequence[Mapping[str, Footprint]]) -> None:
         print_row(NAMES[name], *cells)
 
 
-def _compare(
+def _compare[T](
     rounds: Sequence[Mapping[str, T]], name: str, figure: Callable[[T], float], pattern: str
 ) -> list[str]:
     """Two cells: the median of a figure, and the median of its ratios to Celery.

@@ -39,11 +39,11 @@ class Engines:
             {"broker": self.broker} if self.broker else {}
         )
 
-    def without_rabbitmq(self) -> "Engines":
+    def without_rabbitmq(self) -> Engines:
         """The same PostgreSQL and Valkey."""
         return replace(self, broker=None)
 
-    async def for_second_installation(self) -> "Engines":
+    async def for_second_installation(self) -> Engines:
         """Other databases and another virtual host on the same servers. Installations cannot share them."""
         broker = self.broker
         if broker and self.rabbit:

@@ -41,7 +41,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 class _Connection(asyncio.Protocol):
     """One request at a time; `answered` is called with the connection after each."""
 
-    def __init__(self, load: "_Load") -> None:
+    def __init__(self, load: _Load) -> None:
         self._load = load
         self._received = b""
 

@@ -56,7 +56,7 @@ async def test_reading_at_the_moment_of_the_fallback(installation, gateway_setti
                     await connection.execute(DUE, fallback, now())
 
         newest = [message for message, _ in sent]
-        await asyncio.gather(*map(read_all, people, newest), make_due())
+        await asyncio.gather(*map(read_all, people, newest, strict=False), make_due())
 
         async def are_decided():
             async with database.connection() as connection:

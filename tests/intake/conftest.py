@@ -8,7 +8,7 @@ from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import dataclass
 from email.message import EmailMessage
 from email.policy import SMTP
-from typing import Any, TypeVar
+from typing import Any
 
 import httpx
 import pytest
@@ -23,7 +23,6 @@ KEY = "tdg_live_of_a_program"
 LIMITS = Reply({"enforced": True, "limits": []})
 NO_SENDERS = Reply({"senders": []})
 OWN_KEY = "/v1/api-keys/current"
-T = TypeVar("T")
 
 
 def own_key(**defaults: str) -> Reply:
@@ -75,7 +74,7 @@ class Intake:
         ) as http:
             return (await http.get("/health/findings")).json()
 
-    async def talk(self, talk: Callable[[smtplib.SMTP], T], *replies: Reply, login: bool = True) -> T:
+    async def talk[T](self, talk: Callable[[smtplib.SMTP], T], *replies: Reply, login: bool = True) -> T:
         """Do something with a connection, in a thread. The gateway gives the `replies` after the login."""
 
         def work() -> T:

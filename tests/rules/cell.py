@@ -25,7 +25,7 @@ class Cell:
     belong to this cell alone, so a search finds every copy.
     """
 
-    def __init__(self, system: System, channel: Channel, way: "Way", others: Collection["Cell"]) -> None:
+    def __init__(self, system: System, channel: Channel, way: Way, others: Collection[Cell]) -> None:
         self.system, self.channel, self.way, self.traits = system, channel, way, traits_of(channel)
         number = next(system.numbers)
         self.word, self.code, self.external_id = (f"{kind}{number:05}" for kind in ("word", "code", "person"))
@@ -136,7 +136,7 @@ class Cell:
         """Send a request with the cell's key."""
         return await self.system.call("POST", path, body, self.key)
 
-    async def send(self, way: "Way | None" = None) -> None:
+    async def send(self, way: Way | None = None) -> None:
         """Send in the cell's way or another one, and wait until the notification exists."""
         way = way or self.way
         await way.send(self)
@@ -175,7 +175,7 @@ class Cell:
         found = await self.notification()
         return SENT if found["status"] in {"sent", "delivered"} else found["reason"] or found["status"]
 
-    async def outcome(self, way: "Way | None" = None) -> str:
+    async def outcome(self, way: Way | None = None) -> str:
         """Send, and return the ending, or the code with which the request was rejected."""
         try:
             await self.send(way)

@@ -2,14 +2,11 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Generic, TypeVar
 
 from support.timeouts import TIMEOUT
 
-Read = TypeVar("Read")
 
-
-class SharedReading(Generic[Read]):
+class SharedReading[Read]:
     """Calls `read` after each `pause`, as long as a cell waits."""
 
     def __init__(self, read: Callable[[], Awaitable[Read]], *, pause: float) -> None:

@@ -42,7 +42,7 @@ class ProcessTree:
                         if not _ASLEEP.search(status):
                             return None
                         counts[thread] = status[status.index(b"voluntary_ctxt_switches") :]
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             return None
         return counts
 

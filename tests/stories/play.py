@@ -37,7 +37,7 @@ class Result:
     doubted: int = 0
     """The number of verdicts that allowed both outcomes."""
 
-    def __add__(self, other: "Result") -> "Result":
+    def __add__(self, other: Result) -> Result:
         counts = [mine + theirs for mine, theirs in zip(astuple(self)[1:], astuple(other)[1:], strict=True)]
         return Result(self.failures | other.failures, *counts)
 

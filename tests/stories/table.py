@@ -21,7 +21,7 @@ class Way:
     wait: list[Step]
     release: list[Step] = field(default_factory=list)
     cancel: Step | None = Cancel("m")  # noqa: RUF009 - steps are frozen
-    of_broadcast: "Way | None" = None
+    of_broadcast: Way | None = None
     """How a broadcast waits in this way."""
 
 

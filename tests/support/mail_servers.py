@@ -76,7 +76,7 @@ class MailServer(ABC):
         )
 
     @abstractmethod
-    def configure(self, other: "MailServer") -> None:
+    def configure(self, other: MailServer) -> None:
         """Set up the login, and the ways to the `other` server and the bounce mailbox."""
 
     async def start(self) -> None:

@@ -1,6 +1,5 @@
 """Rendered messages, ready for a provider."""
 
-from typing import TypeVar
 from uuid import UUID, uuid4
 
 from tidings.contracts.codes import Channel
@@ -8,9 +7,6 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.users import Contact, Preferences
 from tidings.delivery.channel import OutboundMessage
 from tidings.kit.ids import now
-
-Content = TypeVar("Content")
-Target = TypeVar("Target")
 
 
 def new_message(channel: Channel, **fields: object) -> DeliveryMessage:
@@ -26,7 +22,9 @@ def new_message(channel: Channel, **fields: object) -> DeliveryMessage:
     return DeliveryMessage(**{**known, **fields})
 
 
-def parcel_of(message: DeliveryMessage, content: Content, target: Target) -> OutboundMessage[Content, Target]:
+def parcel_of[Content, Target](
+    message: DeliveryMessage, content: Content, target: Target
+) -> OutboundMessage[Content, Target]:
     """The message for one address or device of a user named Ada."""
     contact = Contact(user_id=UUID(int=7), name="Ada", preferences=Preferences())
     return OutboundMessage(message, contact, target, content)

@@ -6,14 +6,12 @@ import socket
 import struct
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import TypeVar
 
-T = TypeVar("T")
 _CLONE_NEWNET = 0x40000000  # unshare(2)
 _SIOCSIFFLAGS, _IFF_UP = 0x8914, 1  # netdevice(7)
 
 
-def in_own_network(work: Callable[[], T]) -> T:
+def in_own_network[T](work: Callable[[], T]) -> T:
     """Run `work` in a thread with its own loopback interface, which its child processes share.
 
     This needs root.

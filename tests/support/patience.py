@@ -1,12 +1,8 @@
 """Long time limits for the services under test, so that a busy machine never looks like an outage."""
 
-from typing import TypeVar
-
 from support.servers import ASKED_AGAIN, PATIENCE
 from tidings.delivery.settings import ChannelSettings
 from tidings.kit.settings import Settings
-
-S = TypeVar("S", bound=Settings)
 
 _LIMITS = {
     "database_seconds": PATIENCE,
@@ -17,7 +13,7 @@ PATIENT = {f"TIDINGS_{name.upper()}": f"{seconds:g}" for name, seconds in _LIMIT
 """The variables with these limits, for a whole installation."""
 
 
-def patient(kind: type[S], **fields: object) -> S:
+def patient[S: Settings](kind: type[S], **fields: object) -> S:
     """The settings of a service with long limits. A test of a limit names a short one in `fields`."""
     limits = {name: seconds for name, seconds in _LIMITS.items() if name in kind.__struct_fields__}
     if issubclass(kind, ChannelSettings):

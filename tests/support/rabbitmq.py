@@ -43,7 +43,7 @@ class RabbitNode:
         port: int | None = None,
         login: str = "guest",
         management: bool = False,
-        beside: "RabbitNode | None" = None,
+        beside: RabbitNode | None = None,
     ) -> None:
         require_program(SERVER)
         self._folder = Path(tempfile.mkdtemp(prefix="tidings-rabbit-"))

@@ -80,5 +80,5 @@ def within(value, shape):
     if isinstance(value, dict) and isinstance(shape, dict):
         return {name: within(one, shape[name]) for name, one in value.items() if name in shape}
     if isinstance(value, list) and isinstance(shape, list) and len(value) == len(shape):
-        return list(map(within, value, shape))
+        return list(map(within, value, shape, strict=False))
     return value

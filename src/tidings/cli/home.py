@@ -122,7 +122,7 @@ class Home:
     def _in_use(self, pid: str) -> str:
         try:
             url = msgspec.json.decode(self.ready_file.read_bytes())["services"]["gateway"]["url"]
-        except (OSError, msgspec.DecodeError, KeyError):
+        except OSError, msgspec.DecodeError, KeyError:
             url = "its gateway is not ready yet"
         return (
             f"Tidings is already running in {self.root} (pid {pid}, {url}). Stop it with Ctrl-C or "

@@ -2,12 +2,10 @@
 
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
-from typing import TypeVar
 
 import click
 import msgspec
 
-T = TypeVar("T")
 Style = str | None
 
 
@@ -43,7 +41,7 @@ def moment(at: datetime, *, exact: bool = False) -> str:
     return written.replace("+00:00", "Z")
 
 
-def print_result(value: T, show: Callable[[T], None], *, as_json: bool) -> None:
+def print_result[T](value: T, show: Callable[[T], None], *, as_json: bool) -> None:
     """Print a value as JSON in the API's format for programs, or with `show` for people."""
     if as_json:
         click.echo(msgspec.json.format(msgspec.json.encode(value)))

@@ -87,7 +87,7 @@ def read_ready(home: Home) -> Ready:
     """
     try:
         return msgspec.json.decode(home.ready_file.read_bytes(), type=Ready)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         raise CannotContinue(
             f"Tidings is not running in {home.root}. Start it with `tidings up`, or choose its folder with "
             "--home."

@@ -8,7 +8,6 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterat
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 import click
 import structlog
@@ -26,9 +25,7 @@ from tidings.kit.errors import FieldFault
 from tidings.kit.secrets_folder import FOLDER_VARIABLE
 from tidings.kit.settings import SettingsError, read_setting
 
-T = TypeVar("T")
-Client = TypeVar("Client")
-Connect = Callable[[str, str], AbstractAsyncContextManager[Client]]
+type Connect[Client] = Callable[[str, str], AbstractAsyncContextManager[Client]]
 """Opens a client from a URL and an API key, as `Tidings` and `AuthoringClient.open` do."""
 
 
@@ -40,13 +37,13 @@ class Target:
     api_key: str
 
     @asynccontextmanager
-    async def open(self, connect: Connect[Client]) -> AsyncIterator[Client]:
+    async def open[Client](self, connect: Connect[Client]) -> AsyncIterator[Client]:
         """Open a client whose errors end the command with an explanation."""
         with explained(self.url):
             async with connect(self.url, self.api_key) as client:
                 yield client
 
-    def call(self, connect: Connect[Client], work: Callable[[Client], Awaitable[T]]) -> T:
+    def call[Client, T](self, connect: Connect[Client], work: Callable[[Client], Awaitable[T]]) -> T:
         """Run `work` with a client, in its own event loop.
 
         Commands that ask for confirmation use this, because Ctrl-C cannot end a prompt inside a loop.
@@ -70,7 +67,9 @@ def target_options(command: Callable[..., None]) -> Callable[..., None]:
     return with_target
 
 
-def with_client(connect: Connect[Client]) -> Callable[[Callable[..., Awaitable[None]]], Callable[..., None]]:
+def with_client[Client](
+    connect: Connect[Client],
+) -> Callable[[Callable[..., Awaitable[None]]], Callable[..., None]]:
     """Run an `async` command with an open `client` for its target."""
 
     def decorate(command: Callable[..., Awaitable[None]]) -> Callable[..., None]:

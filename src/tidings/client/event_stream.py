@@ -40,7 +40,7 @@ class _ServerEvent:
 
 async def live_steps(
     http: ServiceHttp, path: str, params: Params, *, after: str | None, patience: float
-) -> AsyncGenerator[LiveStep, None]:
+) -> AsyncGenerator[LiveStep]:
     """The steps in the stream at `path`, from its start or after the event `after`."""
     async with aclosing(_server_events(http, path, params=params, after=after, patience=patience)) as events:
         async for event in events:
@@ -59,7 +59,7 @@ def _steps_in(event: _ServerEvent) -> list[LiveStep]:
 
 async def _server_events(
     http: ServiceHttp, path: str, *, params: Params, after: str | None, patience: float
-) -> AsyncGenerator[_ServerEvent, None]:
+) -> AsyncGenerator[_ServerEvent]:
     """The `step` events of a stream that come after `after`, until the stream reports the end.
 
     If a stream ends in any other way, it is opened again after the last event.
@@ -96,7 +96,7 @@ async def _server_events(
         pause = min(2 * pause, LONGEST_PAUSE)
 
 
-async def _parse_events(lines: AsyncIterable[bytes]) -> AsyncGenerator[_ServerEvent, None]:
+async def _parse_events(lines: AsyncIterable[bytes]) -> AsyncGenerator[_ServerEvent]:
     """The complete events in these lines. Comments are skipped."""
     fields: dict[str, str] = {}
     async for line in lines:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 from http import HTTPStatus
 from io import BytesIO
-from typing import Any, TypeVar
+from typing import Any
 
 import aiohttp
 import msgspec
@@ -26,7 +26,6 @@ from tidings.kit.ids import new_id
 from tidings.kit.telemetry.logs import trace_headers
 from tidings.kit.telemetry.tracing.calls import client_trace_configs
 
-T = TypeVar("T")
 Params = Mapping[str, str | Sequence[str]]
 """Query parameters. A parameter with several values is repeated."""
 
@@ -109,7 +108,7 @@ class Answer:
     headers: Mapping[str, str]
     body: bytes
 
-    def read(self, kind: type[T]) -> T:
+    def read[T](self, kind: type[T]) -> T:
         """The body as `kind`.
 
         Raises:
@@ -231,14 +230,14 @@ class ServiceHttp:
         headers = {"Idempotency-Key": key or str(new_id())}
         return await self.call(method, path, body=body, params=params, headers=headers, attempts=REPEATS)
 
-    async def repeatable(
+    async def repeatable[T](
         self, kind: type[T], method: str, path: str, *, body: object = None, params: Params | None = None
     ) -> T:
         """Make a call that changes nothing if it is repeated, in up to three attempts, and decode it."""
         answer = await self.call(method, path, body=body, params=params, attempts=REPEATS)
         return answer.read(kind)
 
-    async def read(self, kind: type[T], path: str, *, params: Params | None = None) -> T:
+    async def read[T](self, kind: type[T], path: str, *, params: Params | None = None) -> T:
         """GET and decode, in up to three attempts."""
         return await self.repeatable(kind, "GET", path, params=params)
 

@@ -4,12 +4,10 @@ from collections import deque
 from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 from uuid import UUID
 
 from tidings.client.http import ServiceHttp
-
-T = TypeVar("T")
 
 PAGE = 200
 """Items per request: the most that the services return."""
@@ -26,11 +24,8 @@ class Page(Protocol):
         """The cursor of the next page; None on the last page."""
 
 
-P = TypeVar("P", bound=Page)
-
-
 @dataclass(eq=False, repr=False)
-class Listing(AsyncIterator[T], Generic[T, P]):
+class Listing[T, P: Page](AsyncIterator[T]):
     """Iterates over all matching items and requests pages as needed. `page` returns a single page."""
 
     _http: ServiceHttp
@@ -63,7 +58,7 @@ class Listing(AsyncIterator[T], Generic[T, P]):
         return self._taken.popleft()
 
 
-def each(
+def each[P: Page, T](
     http: ServiceHttp,
     page_kind: type[P],
     path: str,

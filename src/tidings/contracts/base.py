@@ -6,7 +6,7 @@ Requests reject unknown fields, so that a misspelt field is noticed.
 import re
 from collections.abc import Callable
 from functools import cache
-from typing import Annotated, Any, ClassVar, TypeVar, cast
+from typing import Annotated, Any, ClassVar, cast
 from unicodedata import normalize
 
 import msgspec
@@ -63,10 +63,7 @@ class Incoming(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """Base of requests."""
 
 
-_Request = TypeVar("_Request", bound=Incoming)
-
-
-def as_written(kind: type[_Request]) -> type[_Request]:
+def as_written[Request: Incoming](kind: type[Request]) -> type[Request]:
     """Make a request tell a field that was left out from one that was given its default, such as None.
 
     The attribute of such a field returns the default. The struct itself contains `UNSET`, so the field stays
@@ -84,7 +81,7 @@ def as_written(kind: type[_Request]) -> type[_Request]:
     )
     for one in fields:
         setattr(written, one.name, _with_default(getattr(kind, one.name).__get__, one.default))
-    return cast("type[_Request]", written)
+    return cast("type[Request]", written)
 
 
 def _with_default(stored: Callable[[object], object], default: object) -> property:

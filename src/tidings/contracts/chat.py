@@ -72,7 +72,7 @@ class ChatContent(Incoming, frozen=True, kw_only=True):
             if cards.is_fixed(link) and not _is_link(link):
                 yield f".{name}", _NOT_A_LINK
 
-    def compiled(self, sources: Mapping[str, str]) -> "ChatForm":
+    def compiled(self, sources: Mapping[str, str]) -> ChatForm:
         """The compiled content with these sources, which is rendered for each recipient."""
         return msgspec.convert(msgspec.to_builtins(self.with_fields(sources)), ChatForm)
 
@@ -123,7 +123,7 @@ class ChatForm(Outgoing, frozen=True, kw_only=True):
         """The template source of each field that is set, by the field's name."""
         return _flatten_fields(self)
 
-    def filled(self, texts: Mapping[str, str]) -> "RenderedChat":
+    def filled(self, texts: Mapping[str, str]) -> RenderedChat:
         """The chat message with these rendered texts.
 
         Raises:

@@ -48,7 +48,7 @@ class Status(StrEnum):
         """Whether the outcome is known and recorded."""
         return self not in _WAITING_RANK
 
-    def can_become(self, later: "Status", reason: "Reason | None" = None) -> bool:
+    def can_become(self, later: Status, reason: Reason | None = None) -> bool:
         """Whether `later` can follow. States only move forward, in whatever order reports arrive.
 
         `reason` belongs to the current state. If the outcome was unknown, a later receipt can still change

@@ -8,16 +8,13 @@ from collections.abc import Mapping
 from enum import EnumType, StrEnum
 from functools import cache
 from types import ModuleType
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 from msgspec import inspect
 
 from tidings.contracts.codes import Reason
 from tidings.contracts.users import SuppressionReason
-
-T = TypeVar("T")
-E = TypeVar("E", bound=StrEnum)
 
 _UNKNOWN: Final = object()
 _type_info = cache(inspect.type_info)
@@ -27,7 +24,7 @@ _STAND_INS: Final[Mapping[EnumType, object]] = {
 }
 
 
-def decode(body: bytes, kind: type[T], codec: ModuleType = msgspec.json) -> T:
+def decode[T](body: bytes, kind: type[T], codec: ModuleType = msgspec.json) -> T:
     """Decode JSON, or the format of another `codec`. Raises `msgspec.DecodeError` if it does not fit."""
     try:
         decoded: T = codec.decode(body, type=kind)
@@ -36,7 +33,7 @@ def decode(body: bytes, kind: type[T], codec: ModuleType = msgspec.json) -> T:
     return decoded
 
 
-def convert(value: object, kind: type[T]) -> T:
+def convert[T](value: object, kind: type[T]) -> T:
     """Convert plain values, such as those of a row. Raises `msgspec.ValidationError` if they do not fit."""
     try:
         return msgspec.convert(value, kind)
@@ -44,7 +41,7 @@ def convert(value: object, kind: type[T]) -> T:
         return _convert_known(value, kind, error)
 
 
-def known(word: str | None, kind: type[E]) -> E | None:
+def known[E: StrEnum](word: str | None, kind: type[E]) -> E | None:
     """A value in a row, such as a reason; None if only a newer release knows it."""
     try:
         return None if word is None else kind(word)
@@ -52,7 +49,7 @@ def known(word: str | None, kind: type[E]) -> E | None:
         return None
 
 
-def _convert_known(value: object, kind: type[T], error: msgspec.ValidationError) -> T:
+def _convert_known[T](value: object, kind: type[T], error: msgspec.ValidationError) -> T:
     known = _drop_unknown_parts(value, _type_info(kind))  # type: ignore[arg-type] # mypy doubts that types are hashable
     if known is _UNKNOWN:
         raise error

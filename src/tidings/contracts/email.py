@@ -12,6 +12,7 @@ from tidings.contracts.base import Html, Incoming, Line, Outgoing, RenderedMessa
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.definitions import AddressKind, ChannelDefinition
 from tidings.contracts.results import Reaction
+lazy from tidings.kit.mail.addresses import normal_email
 
 Address = Annotated[str, Meta(max_length=254, examples=["ada@example.com"])]
 FileName = Annotated[str, Meta(min_length=1, max_length=255, examples=["invoice.pdf"])]
@@ -110,7 +111,7 @@ class EmailContent(Incoming, frozen=True, kw_only=True):
         if not pages and self.text is None:
             yield "", "needs html, mjml, markdown or text"
 
-    def compiled(self, sources: Mapping[str, str]) -> "EmailForm":
+    def compiled(self, sources: Mapping[str, str]) -> EmailForm:
         """The form that is filled in for each recipient, from these translated sources."""
         html, text_made = sources.get("html"), self.text is None and "html" in sources
         return EmailForm(
@@ -150,7 +151,7 @@ class EmailForm(Outgoing, frozen=True, kw_only=True):
         """The template source of each field that is set, by the field's name."""
         return _drop_missing_fields(subject=self.subject, html=self.html, text=self.text)
 
-    def filled(self, texts: Mapping[str, str]) -> "RenderedEmail":
+    def filled(self, texts: Mapping[str, str]) -> RenderedEmail:
         """The email with these texts in its fields.
 
         The subject is one line, so that no value can add a header.
@@ -374,8 +375,7 @@ def _on_one_line(text: str) -> str:
 
 
 def _normal_address(text: str) -> str:
-    from tidings.kit.mail.addresses import normal_email  # noqa: PLC0415 - slow, and most services do not need it
-
+    # Naming it in the definition below would import a slow module that most services do not need.
     return normal_email(text)
 
 

@@ -74,7 +74,7 @@ class InboxContent(Incoming, frozen=True, kw_only=True):
         if self.icon and cards.is_fixed(self.icon) and not _is_icon(self.icon):
             yield ".icon", _NOT_AN_ICON
 
-    def compiled(self, sources: Mapping[str, str]) -> "InboxForm":
+    def compiled(self, sources: Mapping[str, str]) -> InboxForm:
         """The compiled content with these sources, which is rendered for each recipient."""
         # A field such as `actor.avatar` is often missing, and the message should still arrive.
         if field := _ONE_FIELD.fullmatch(sources.get("icon", "").strip()):
@@ -110,7 +110,7 @@ class InboxForm(Outgoing, frozen=True, kw_only=True):
         """The template source of each field that is set, by the field's name."""
         return _flatten_fields(self)
 
-    def filled(self, texts: Mapping[str, str]) -> "RenderedInbox":
+    def filled(self, texts: Mapping[str, str]) -> RenderedInbox:
         """The inbox message with these rendered texts.
 
         Raises:

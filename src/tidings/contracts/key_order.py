@@ -34,7 +34,7 @@ def in_order(variables: dict[str, Any], key_order: str | None) -> dict[str, Any]
     """Variables from `jsonb` in their first order. Parts that no longer fit the record stay as they are."""
     try:
         return _restore_order(variables, msgspec.json.decode(key_order)) if key_order else variables
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         return variables
 
 

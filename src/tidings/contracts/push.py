@@ -89,7 +89,7 @@ class PushContent(Incoming, frozen=True, kw_only=True):
         for name in reserved_data(self.data):
             yield f".{_DATA}{name}", f"has data named `{name}`, which FCM reserves. Rename it"
 
-    def compiled(self, sources: Mapping[str, str]) -> "PushForm":
+    def compiled(self, sources: Mapping[str, str]) -> PushForm:
         """The compiled content with these sources, which is rendered for each recipient."""
         same = {"manner": msgspec.to_builtins(self.manner)}
         return msgspec.convert(_from_fields(self, sources) | same, PushForm, from_attributes=True)
@@ -131,7 +131,7 @@ class PushForm(Outgoing, frozen=True, kw_only=True):
         """The template source of each field that is set, by the field's name."""
         return _flatten_fields(self)
 
-    def filled(self, texts: Mapping[str, str]) -> "RenderedPush":
+    def filled(self, texts: Mapping[str, str]) -> RenderedPush:
         """The push notification with these rendered texts.
 
         Raises:

@@ -74,7 +74,7 @@ def hidden_body(body: bytes) -> str:
     try:
         values = msgspec.json.decode(body)
         secrets = msgspec.convert(values["secrets"], list[list[str]])
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         return body.decode(errors="replace")
     for path in secrets:
         values = changed_at(values, path, _dots_for)

@@ -9,6 +9,7 @@ from msgspec import UNSET, Meta, Struct, UnsetType
 from tidings.contracts.base import Incoming, Outgoing, Slug
 from tidings.contracts.email import Address, EmailParts, Mailbox
 from tidings.kit.formats.colors import accents_of
+lazy from tidings.kit.formats.phone_numbers import unknown_country
 
 DEFAULT_SENDER: Final = "default"
 """The sender from `TIDINGS_EMAIL_SENDER`. It always exists, and the user service does not list it."""
@@ -91,8 +92,6 @@ class NewSender(Incoming, frozen=True, kw_only=True):
 
     def faults(self) -> Iterator[tuple[str, str]]:
         """Countries that do not exist, and names that phones cannot show: the field and a message."""
-        from tidings.kit.formats.phone_numbers import unknown_country  # noqa: PLC0415 - most services need no phone numbers
-
         origins = self.sms or {}
         if message := unknown_country(country for country in origins if country != DEFAULT_SENDER):
             yield ".sms", message

@@ -10,6 +10,7 @@ from tidings.contracts.base import Incoming, Outgoing, RenderedMessage, UnfitTex
 from tidings.contracts.codes import Channel, Reason, WhenAmbiguous
 from tidings.contracts.definitions import AddressKind, ChannelDefinition
 from tidings.kit.formats.gsm import Length, length_of, with_cheap_characters, without_typography
+lazy from tidings.kit.formats.phone_numbers import is_phone, normal_phone
 
 MAX_PARTS: Final = 10
 """The highest `max_parts`. Providers accept up to 1,600 characters."""
@@ -51,7 +52,7 @@ class SmsContent(Incoming, frozen=True, kw_only=True):
         """Invalid combinations of fields: none."""
         return iter(())
 
-    def compiled(self, sources: Mapping[str, str]) -> "SmsForm":
+    def compiled(self, sources: Mapping[str, str]) -> SmsForm:
         """The compiled content with these sources, which is rendered for each recipient."""
         return SmsForm(
             text=sources["text"], manner=msgspec.convert(self.manner, StoredSmsManner, from_attributes=True)
@@ -82,7 +83,7 @@ class SmsForm(Outgoing, frozen=True, kw_only=True):
         """The template source of each field that is set, by the field's name."""
         return {"text": self.text}
 
-    def filled(self, texts: Mapping[str, str]) -> "RenderedSms":
+    def filled(self, texts: Mapping[str, str]) -> RenderedSms:
         """The text message with this rendered text.
 
         Raises:
@@ -190,14 +191,11 @@ def _too_long(rendered: RenderedSms) -> str | None:
 
 
 def _normal_number(text: str) -> str:
-    from tidings.kit.formats.phone_numbers import normal_phone  # noqa: PLC0415 - slow, and most services do not need it
-
+    # Naming it in the definition below would import a slow module that most services do not need.
     return normal_phone(text)
 
 
 def _is_number(text: str) -> bool:
-    from tidings.kit.formats.phone_numbers import is_phone  # noqa: PLC0415 - the same
-
     return is_phone(text)
 
 

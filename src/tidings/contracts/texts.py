@@ -6,7 +6,7 @@ Subjects and titles are not part of it. Secret values are hidden from all reader
 
 import re
 from collections.abc import Mapping
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from msgspec import to_builtins
 from msgspec.structs import replace
@@ -26,8 +26,6 @@ from tidings.contracts.secrets import (
     without_quotations,
     without_secrets,
 )
-
-Content = TypeVar("Content", InlineContent, MessageContent, NotificationContent)
 
 _PHRASE: Final = 20
 """So many characters in a row are not both in a text and in a provider's response by chance."""
@@ -53,7 +51,9 @@ def variables_without_text(variables: Mapping[str, Any]) -> dict[str, Any]:
     return hidden_variables(variables, [[name] for name in variables])
 
 
-def content_without_text(content: Content) -> Content:
+def content_without_text[Content: (InlineContent, MessageContent, NotificationContent)](
+    content: Content,
+) -> Content:
     """The content with only its subjects and titles, and dots as the text of each channel."""
     parts: dict[str, Any] = {}
     for channel in Channel:

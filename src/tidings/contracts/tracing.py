@@ -27,6 +27,6 @@ class Trace:
         """Note that a send has begun, so the notification may arrive from now on."""
         self.has_claimed = True
 
-    def take_in(self, other: "Trace") -> None:
+    def take_in(self, other: Trace) -> None:
         """Add another trace's decisions, without those that are here already."""
         self.decisions += [one for one in other.decisions if one not in self.decisions]

@@ -7,7 +7,7 @@ from contextvars import Context, copy_context
 from dataclasses import dataclass, field
 from datetime import datetime
 from math import inf
-from typing import Any, ClassVar, Final, Generic, Protocol, TypeVar
+from typing import Any, ClassVar, Final, Protocol
 
 from tidings.contracts.allowances import NewForecast
 from tidings.contracts.channels import CHANNELS
@@ -24,12 +24,9 @@ from tidings.delivery.outcome import Failed, Held, Outcome, ProviderResponse, Re
 SANDBOX: Final = "sandbox"
 """The name of every channel's provider for test keys."""
 
-Content = TypeVar("Content")
-Target = TypeVar("Target")
-
 
 @dataclass(frozen=True, slots=True)
-class OutboundMessage(Generic[Content, Target]):
+class OutboundMessage[Content, Target]:
     """One composed message for one address or device.
 
     `unsubscribe_url` is the link for one-click unsubscribing (RFC 8058); None if recipients cannot turn off
@@ -46,7 +43,7 @@ class OutboundMessage(Generic[Content, Target]):
     content: Content
     unsubscribe_url: str | None = None
     only_copy: str | None = None
-    copies: "Mapping[str, OutboundMessage[Content, Target] | Failed]" = field(default_factory=dict)
+    copies: Mapping[str, OutboundMessage[Content, Target] | Failed] = field(default_factory=dict)
     apart: tuple[str, ...] = ()
     is_large: bool = False
     """Whether memory is reserved for its files. Small files need none, and count as part of the content."""
@@ -87,7 +84,7 @@ class Reservation(Protocol):
 
 
 @dataclass(slots=True, eq=False)
-class Send(Generic[Content, Target]):
+class Send[Content, Target]:
     """One attempt to hand a message to a provider, until it responds or the right to send is denied.
 
     `in_batch`: the message shares a request with others, so the provider cannot deduplicate it by its own
@@ -147,7 +144,7 @@ class _ClaimDenied(Exception):
     """
 
 
-class Provider(ABC, Generic[Content, Target]):
+class Provider[Content, Target](ABC):
     """The base class of providers. Each has its own file, and an entry in the channel's registry.
 
     It implements `send`, or `send_all` if messages share connections or requests.
@@ -257,7 +254,7 @@ class Pacer(Protocol):
 
 
 @dataclass(eq=False, repr=False)
-class DeliveryChannel(ABC, Generic[Content, Target]):
+class DeliveryChannel[Content, Target](ABC):
     """A channel, as the pipeline uses it. A new one only needs the abstract methods.
 
     `providers` are in the order of the providers file. `sandbox` is for test keys and magic recipients.

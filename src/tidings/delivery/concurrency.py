@@ -4,14 +4,12 @@ import asyncio
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
-from typing import Final, TypeVar
+from typing import Final
 
 from tidings.kit.formats.chunks import in_chunks
 
 GROUP_SIZE: Final = 5
 """How many messages start in one iteration of the event loop. More urgent ones can pass in between."""
-
-T = TypeVar("T")
 
 
 class ConcurrencyLimit:
@@ -89,7 +87,7 @@ class ConcurrencyLimit:
         self._schedule_admission()
 
 
-async def in_small_groups(items: Sequence[T]) -> AsyncIterator[Sequence[T]]:
+async def in_small_groups[T](items: Sequence[T]) -> AsyncIterator[Sequence[T]]:
     """Yield the items a few at a time, and let the event loop run after each group.
 
     Tasks that the caller creates for one group therefore start before it gets the next group.

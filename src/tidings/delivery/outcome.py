@@ -137,7 +137,7 @@ class Sent(msgspec.Struct, frozen=True):
     taken: ProviderAccepted
     repeated: bool = False
     """The send was found in the ledger: an earlier delivery of the same message made it."""
-    again: "Retry | None" = None
+    again: Retry | None = None
     """Set if other devices of the same user, or copies, still have to be tried."""
 
 

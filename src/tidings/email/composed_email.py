@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
-from typing import Final, TypeVar
+from typing import Final
 
 from msgspec import structs
 
@@ -124,20 +124,18 @@ def reader_of(outbound: OutboundEmail) -> str:
 _ENCODER: Final = ThreadPoolExecutor(max_workers=1, thread_name_prefix="encoder")
 """Further threads would each hold copies of a file, and compete with the event loop for the GIL."""
 
-T = TypeVar("T")
-
 
 def have_large_files(outbounds: Sequence[OutboundEmail]) -> bool:
     """Whether the emails should be written in another thread, because of the size of their files."""
     return sum(one.content.file_bytes for one in outbounds) >= LARGE_BYTES
 
 
-async def encode_in_thread(encode: Callable[[], T]) -> T:
+async def encode_in_thread[T](encode: Callable[[], T]) -> T:
     """Call `encode` in the thread for large files. Base64 and a signature over 10 MiB take about 0.1 s."""
     return await asyncio.get_running_loop().run_in_executor(_ENCODER, encode)
 
 
-async def built(outbound: OutboundEmail, build: Callable[[OutboundEmail], T]) -> T:
+async def built[T](outbound: OutboundEmail, build: Callable[[OutboundEmail], T]) -> T:
     """Call `build` with the message, in another thread if the message is large. Errors are passed on."""
     if have_large_files([outbound]):
         return await encode_in_thread(lambda: build(outbound))

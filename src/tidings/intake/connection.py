@@ -51,20 +51,20 @@ class SmtpCommands:
         self._take = take
 
     async def handle_EHLO(
-        self, _server: "IntakeSmtp", session: Session, _envelope: Envelope, hostname: str, usual: list[str]
+        self, _server: IntakeSmtp, session: Session, _envelope: Envelope, hostname: str, usual: list[str]
     ) -> list[str]:
         """Offer the features of aiosmtpd. It reads commands one by one, so PIPELINING needs nothing else."""
         session.host_name = hostname
         return [*usual[:-1], "250-ENHANCEDSTATUSCODES", "250-PIPELINING", usual[-1]]
 
     async def handle_PROXY(
-        self, _server: "IntakeSmtp", _session: Session, _envelope: Envelope, proxy: ProxyData
+        self, _server: IntakeSmtp, _session: Session, _envelope: Envelope, proxy: ProxyData
     ) -> bool:
         """Accept connections that begin with a valid PROXY header."""
         return proxy.valid
 
     async def handle_RCPT(
-        self, server: "IntakeSmtp", _session: Session, envelope: Envelope, address: str, _options: list[str]
+        self, server: IntakeSmtp, _session: Session, envelope: Envelope, address: str, _options: list[str]
     ) -> str:
         """Reject a recipient that the API would reject, so that the others get the email."""
         try:
@@ -78,7 +78,7 @@ class SmtpCommands:
             envelope.rcpt_tos.append(normal)
         return reply(250, "2.1.5", "Ok")
 
-    async def handle_DATA(self, server: "IntakeSmtp", _session: Session, envelope: Envelope) -> str:
+    async def handle_DATA(self, server: IntakeSmtp, _session: Session, envelope: Envelope) -> str:
         """Reply with 250 once the notifications of all recipients are committed."""
         content = envelope.content if isinstance(envelope.content, bytes) else b""
         try:

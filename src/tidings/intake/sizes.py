@@ -26,7 +26,7 @@ class EmailMemory:
         self._empty = asyncio.Event()
 
     @contextmanager
-    def reserve(self) -> Iterator["Reservation"]:
+    def reserve(self) -> Iterator[Reservation]:
         """Memory for one email, which is free again after the block.
 
         Raises:

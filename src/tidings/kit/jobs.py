@@ -40,7 +40,7 @@ RUNS = Counter("tidings_job_runs_total", "Runs of background jobs, by outcome", 
 
 log = structlog.get_logger(__name__)
 
-_looping: set["Jobs"] = set()
+_looping: set[Jobs] = set()
 """The runners whose loops run. Like the metrics, their state is reported for the whole process."""
 
 
@@ -174,7 +174,7 @@ class PollConfig:
     needs no session of its own.
     """
 
-    database: "Database"
+    database: Database
     seconds: float
 
 

@@ -4,7 +4,7 @@ import os
 import typing
 from collections.abc import Iterable, Mapping
 from difflib import get_close_matches
-from typing import Annotated, Any, ClassVar, Literal, TypeVar, get_args, get_origin
+from typing import Annotated, Any, ClassVar, Literal, get_args, get_origin
 
 import msgspec
 from msgspec import Meta
@@ -269,10 +269,8 @@ CacheUrl = Annotated[
     ),
 ]
 
-S = TypeVar("S", bound=Settings)
 
-
-def load_settings(kind: type[S], service: str, environ: Mapping[str, str]) -> S:
+def load_settings[S: Settings](kind: type[S], service: str, environ: Mapping[str, str]) -> S:
     """Read the settings of `service`.
 
     Raises:

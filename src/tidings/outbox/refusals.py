@@ -4,7 +4,7 @@ import random
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from time import monotonic
-from typing import Final, Literal, TypeVar
+from typing import Final, Literal
 from uuid import UUID
 
 import structlog
@@ -21,8 +21,6 @@ MAX_ATTEMPTS: Final = 40
 MAX_ASIDE: Final = 2_000
 _ASIDE_SECONDS: Final = {"claim": LONGEST_RETRY_SECONDS, "sort": 60, "follow": 600, "delete": 3600}
 
-Item = TypeVar("Item", bound=UUID | AttemptResult | Outcome)
-Result = TypeVar("Result")
 
 log = structlog.get_logger(__name__)
 
@@ -43,7 +41,7 @@ class Refusals:
         for row in ids:
             self._causes[step].pop(row, None)
 
-    async def in_halves(
+    async def in_halves[Item: UUID | AttemptResult | Outcome, Result](
         self, step: Step, change: Callable[[Sequence[Item]], Awaitable[list[Result]]], items: Sequence[Item]
     ) -> tuple[list[Result], list[Item]]:
         """Apply `change` to as many items as possible. Returns its results, and the refused items."""

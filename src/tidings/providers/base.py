@@ -3,7 +3,7 @@
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Annotated, ClassVar, Final, Generic, TypeVar, dataclass_transform
+from typing import Annotated, ClassVar, Final, dataclass_transform
 
 from msgspec import Meta
 
@@ -16,11 +16,9 @@ Secret = Annotated[str, Meta(min_length=1, max_length=10_000, extra={"secret": T
 
 _METHODS: Final = {"request", "outcome", "check", "login", "is_authentic", "receipts", "acknowledgement"}
 
-Message = TypeVar("Message", Email, Sms, Chat)
-
 
 @dataclass_transform(kw_only_default=True, frozen_default=True, field_specifiers=(field,))
-class Provider(ABC, Generic[Message]):
+class Provider[Message: (Email, Sms, Chat)](ABC):
     """A provider, such as `class Acme(Provider[Email])`. Its fields are its settings in the providers file.
 
     Its methods must do no I/O. They may be called more than once for a message, and from any thread.

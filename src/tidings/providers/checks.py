@@ -1,15 +1,13 @@
 """Checks the values that a provider returns. This module is not part of the stable interface."""
 
 import re
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 from yarl import URL
 
 from tidings.providers.http import Request
 from tidings.providers.results import Accepted, Receipt, Rejected
-
-Result = TypeVar("Result")
 
 _HEADER_NAME: Final = re.compile(r"[A-Za-z0-9!#$%&'*+.^_`|~-]+")
 _HEADER_VALUE: Final = re.compile(r"[^\x00-\x08\x0a-\x1f\x7f\ud800-\udfff]*")
@@ -49,7 +47,7 @@ def check_receipt(receipt: object) -> Receipt:
     return _check_fields(receipt)
 
 
-def _check_fields(result: Result) -> Result:
+def _check_fields[Result](result: Result) -> Result:
     try:
         return msgspec.convert(vars(result), type(result))
     except msgspec.ValidationError as error:

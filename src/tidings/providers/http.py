@@ -33,7 +33,7 @@ class _HttpMessage:
         """The object or the list in the body. For any other body, such as a web page, an empty object."""
         try:
             value = msgspec.json.decode(replace_lone_surrogates(self.body))
-        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
             return {}
         return value if isinstance(value, dict | list) else {}
 

@@ -6,10 +6,10 @@ from http import HTTPStatus
 from typing import Any, Final
 from urllib.parse import urlencode
 
-from tidings.providers.base import Message, Provider
+from tidings.providers.base import Provider
 from tidings.providers.checks import check_outcome, check_receipt, check_request
 from tidings.providers.http import Request, Response
-from tidings.providers.messages import Email, Sms
+from tidings.providers.messages import Chat, Email, Sms
 from tidings.providers.results import Accepted, Receipt, Rejected
 
 __all__ = ["find_faults"]
@@ -21,7 +21,7 @@ _UNKNOWN_STATUSES: Final = frozenset({HTTPStatus.OK, HTTPStatus.GATEWAY_TIMEOUT}
 _FINAL_CAUSES: Final = frozenset({"recipient", "gone", "content"})
 
 
-def find_faults(
+def find_faults[Message: (Email, Sms, Chat)](
     provider: Provider[Message], message: Message, accepted: Response, webhook: Request | None = None
 ) -> list[str]:
     """One sentence for each rule that the provider breaks. Its exceptions on your own examples are passed on.
@@ -50,7 +50,7 @@ def _lacks_url(provider: object, message: object) -> bool:
     return isinstance(message, Email | Sms) and not hasattr(provider, "url")
 
 
-def _find_faults_of_responses(
+def _find_faults_of_responses[Message: (Email, Sms, Chat)](
     provider: Provider[Message], message: Message, accepted: Response
 ) -> Iterator[str]:
     if not isinstance(check_outcome(provider.outcome(accepted, message)), Accepted):
@@ -95,7 +95,7 @@ def _is_authentic(provider: Provider[Any], request: Request) -> bool:
         return False
 
 
-def _find_faults_of_receipts(
+def _find_faults_of_receipts[Message: (Email, Sms, Chat)](
     provider: Provider[Message], message: Message, webhook: Request
 ) -> Iterator[str]:
     receipts = _read_receipts(provider, webhook)

@@ -6,10 +6,11 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from functools import cache
-from typing import Any, ParamSpec, TypeVar, cast
+from typing import Any, cast
 
 import msgspec
 
+from tidings.contracts.base import RenderedMessage
 from tidings.contracts.codes import Channel
 from tidings.contracts.templates import CompiledTemplate
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
@@ -17,7 +18,7 @@ from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 from tidings.rendering.faults import Fault, RenderError
 from tidings.rendering.lint.source import PROVIDED
 from tidings.rendering.plaintext.conversion import text_from_rendered_html
-from tidings.rendering.renderer import M, Renderer
+from tidings.rendering.renderer import Renderer
 from tidings.rendering.trials import ProvidedUses, Trial, find_faults, find_provided_uses, needs_user
 from tidings.rendering.weight import NEVER, max_light_bytes
 
@@ -32,8 +33,6 @@ KEPT_SECONDS = 10
 SHORT_HTML = 8_000
 """Number of characters whose text form takes at most 25 ms."""
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
 _encode = msgspec.json.Encoder().encode
 
@@ -65,7 +64,7 @@ class BoundedRenderer:
         self._profiles: dict[tuple[str, int, Channel], _RenderProfile] = {}
         self._latest: OrderedDict[tuple[object, ...], object] = OrderedDict()
 
-    async def render(
+    async def render[M: RenderedMessage](
         self,
         kind: type[M],
         template: CompiledTemplate,
@@ -116,7 +115,9 @@ class BoundedRenderer:
         finally:
             self._trial_slots.release()
 
-    async def run_limited(self, function: Callable[P, T], *args: P.args, **named: P.kwargs) -> T | None:
+    async def run_limited[**P, T](
+        self, function: Callable[P, T], *args: P.args, **named: P.kwargs
+    ) -> T | None:
         """Call a costly function in the subprocess; None if it exceeds a limit."""
         try:
             return await self._pool.run(function, *args, **named)
@@ -170,7 +171,7 @@ def _subprocess_renderer() -> Renderer:
     return Renderer()
 
 
-def _render_in_subprocess(
+def _render_in_subprocess[M: RenderedMessage](
     kind: type[M],
     template: CompiledTemplate,
     variables: Mapping[str, Any],

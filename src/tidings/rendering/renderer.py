@@ -3,7 +3,7 @@ from collections import OrderedDict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from types import MappingProxyType
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, cast
 
 import msgspec
 
@@ -41,8 +41,6 @@ _PATH_ENDS = re.compile(r"[.\[]")
 _NOTHING: Mapping[str, str] = MappingProxyType({})
 _NOT_PROVIDED = dict.fromkeys(PROVIDED)
 
-M = TypeVar("M", bound=RenderedMessage)
-
 
 class Renderer:
     """Renders templates, and caches the `keep` most recently used ones in compiled form.
@@ -55,7 +53,7 @@ class Renderer:
         self._keep = keep
         self._forms: OrderedDict[tuple[str, int, Channel, str], _CompiledForm] = OrderedDict()
 
-    def render(
+    def render[M: RenderedMessage](
         self,
         kind: type[M],
         template: CompiledTemplate,
@@ -104,7 +102,7 @@ class Renderer:
 
     def _render_fields(
         self,
-        form: "_CompiledForm",
+        form: _CompiledForm,
         variables: Mapping[str, Any],
         locales: Sequence[str | None],
         extra: Mapping[str, str],
@@ -140,7 +138,7 @@ class Renderer:
             raise kind([form.fault_for_error(name, one, self._engine, own) for name, one in errors.items()])
         return filled
 
-    def _cached_form(self, template: CompiledTemplate, channel: Channel, locale: str) -> "_CompiledForm":
+    def _cached_form(self, template: CompiledTemplate, channel: Channel, locale: str) -> _CompiledForm:
         """The compiled content of a template for a channel and locale, from the LRU cache if possible."""
         key = (template.id, template.version, channel, locale)
         form = self._forms.get(key)
@@ -164,7 +162,7 @@ class _SourceVariant(NamedTuple):
         source = with_null_defaults(source) if self.nulls else source
         return source if self.needs is None else add_coercion(source, self.needs)
 
-    def with_needs(self, **needs: bool) -> "_SourceVariant":
+    def with_needs(self, **needs: bool) -> _SourceVariant:
         """A copy of these template rewrites that also handles the special values named in `needs`.
 
         For example, `cells=True` adds the rewrite for values that were imported from a spreadsheet.

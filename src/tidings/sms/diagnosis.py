@@ -94,7 +94,7 @@ def sender_checks(users: ServiceHttp, countries: Collection[str]) -> Sequence[Di
     async def examine() -> Iterable[Finding]:
         try:
             found = await users.read(Senders, "/senders", params={"limit": str(MAX_SENDERS)})
-        except (RemoteProblem, RemoteUnavailable):
+        except RemoteProblem, RemoteUnavailable:
             return []  # the findings about the user service say why
         return [
             finding

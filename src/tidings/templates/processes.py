@@ -2,7 +2,6 @@
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
-from typing import ParamSpec, TypeVar
 
 from tidings.kit.errors import Unprocessable
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
@@ -11,9 +10,6 @@ from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 LIMITS = ProcessLimits(seconds=5, memory=256 * 1024 * 1024)
 """A newsletter of 1,000 sections takes a fifth of this."""
 
-P = ParamSpec("P")
-T = TypeVar("T")
-
 
 class TemplateProcesses:
     """Compiles, checks and renders templates in separate processes, so that the service keeps responding."""
@@ -21,7 +17,7 @@ class TemplateProcesses:
     def __init__(self, pool: ProcessPool) -> None:
         self._pool = pool
 
-    async def run(self, function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
+    async def run[**P, T](self, function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Call a function of a module in a process.
 
         Raises:

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
-from typing import TypeVar
 
 import msgspec
 
@@ -16,9 +15,6 @@ from tidings.kit.formats.language_tags import known_tag
 from tidings.kit.formats.wall_clock import UNKNOWN_ZONE, zone_named
 from tidings.users.phone_numbers import PhoneNumbers
 
-Person = TypeVar("Person", bound=NewUser | UserPatch)
-Fields = TypeVar("Fields", bound=msgspec.Struct)
-
 NO_NUL = "The character U+0000 cannot be stored"
 _MISSING_IDS = frozenset({"None", "null", "undefined", "NaN", "[object Object]"})
 _WITH_DOMAIN = next(kind for kind in SINGLE_KINDS if kind.matches("ada@example.com"))
@@ -26,7 +22,7 @@ DOMAIN = f"split_part(users.{_WITH_DOMAIN.name}, '@', 2)"
 """The domain of a user's address in SQL, in the form of `normal_domain`."""
 
 
-def checked_user(person: Person, phones: PhoneNumbers) -> Person:
+def checked_user[Person: NewUser | UserPatch](person: Person, phones: PhoneNumbers) -> Person:
     """A user, or changes to one, with addresses and locale in their normal form.
 
     Raises:
@@ -50,7 +46,9 @@ def checked_identification(patch: Identification, phones: PhoneNumbers) -> Ident
     return checked_user(msgspec.structs.replace(patch, **cleared), phones)
 
 
-def fit_user(person: Person, phones: PhoneNumbers) -> tuple[Person, list[FieldFault]]:
+def fit_user[Person: NewUser | UserPatch](
+    person: Person, phones: PhoneNumbers
+) -> tuple[Person, list[FieldFault]]:
     """A user with addresses and locale in their normal form, and the errors in the fields."""
     forms: dict[str, Callable[[str], str | None]] = {
         **address_forms(SINGLE_KINDS, phones),
@@ -87,7 +85,9 @@ def address_forms(kinds: Iterable[AddressKind], phones: PhoneNumbers) -> dict[st
     return {kind.name: kind.normal for kind in kinds} | {"phone": phones.normal}
 
 
-def fit(struct: Fields, forms: Mapping[str, Callable[[str], str | None]]) -> tuple[Fields, list[FieldFault]]:
+def fit[Fields: msgspec.Struct](
+    struct: Fields, forms: Mapping[str, Callable[[str], str | None]]
+) -> tuple[Fields, list[FieldFault]]:
     """A struct with the named fields in their normal form, and the errors of those that have none.
 
     A function in `forms` raises ValueError with a message for the caller.

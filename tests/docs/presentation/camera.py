@@ -45,7 +45,7 @@ class Camera:
         self._pauses: Iterator[Mapping[str, str]] = iter(PICTURES)
 
     @classmethod
-    async def open(cls, browser: Browser, ready: Ready) -> "Camera":
+    async def open(cls, browser: Browser, ready: Ready) -> Camera:
         """Open a browser and sign in."""
         context = await browser.new_context(
             base_url=ready.console.url, viewport=SIZE, device_scale_factor=SHARP, color_scheme="light"

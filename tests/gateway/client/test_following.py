@@ -42,7 +42,7 @@ def relay(relayed: tuple[str, Relay]) -> Relay:
     return relayed[1]
 
 
-async def take(steps: AsyncGenerator[LiveStep, None], count: int) -> list[tuple[Status, int]]:
+async def take(steps: AsyncGenerator[LiveStep], count: int) -> list[tuple[Status, int]]:
     found = [await anext(steps) for _ in range(count)]
     return [(one.status, one.attempt) for one in found]
 
@@ -101,7 +101,7 @@ async def test_feed_over_lost_connections(
         assert (await next_but(steps, probe)).event_id == second.event_id
 
 
-async def opened(steps: AsyncGenerator[LiveStep, None], workers: Workers, probe: UUID) -> None:
+async def opened(steps: AsyncGenerator[LiveStep], workers: Workers, probe: UUID) -> None:
     """Report events until one arrives, because nothing else shows that the feed is open."""
     first, attempts = asyncio.ensure_future(anext(steps)), count(1)
     while not first.done():
@@ -110,7 +110,7 @@ async def opened(steps: AsyncGenerator[LiveStep, None], workers: Workers, probe:
     assert (await first).notification_id == probe
 
 
-async def next_but(steps: AsyncGenerator[LiveStep, None], probe: UUID) -> LiveStep:
+async def next_but(steps: AsyncGenerator[LiveStep], probe: UUID) -> LiveStep:
     while (found := await anext(steps)).notification_id == probe:
         pass
     return found

@@ -155,8 +155,8 @@ async def test_database_behind_sentinel(watched):
 async def test_primary_stays_in_use_without_sentinels():
     """If all Sentinels are down, even new connections reach the last primary."""
     async with running_valkeys("sentinel") as servers, open_redis(servers.url) as redis:
-        for sentinel in list(servers.sentinels):
-            await servers.kill(sentinel)
+        for server in list(servers.sentinels):
+            await servers.kill(server)
         await redis.connection_pool.disconnect()
         await eventually(redis.ping)
 

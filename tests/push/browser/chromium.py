@@ -97,7 +97,7 @@ class Browser:
         result: Answer = response["result"]
         return result
 
-    async def tab(self) -> "Tab":
+    async def tab(self) -> Tab:
         """An empty page, which reports service workers and their notifications."""
         session = await self.attach((await self.ask("Target.createTarget", url="about:blank"))["targetId"])
         await self.ask("ServiceWorker.enable", session)

@@ -84,7 +84,7 @@ class User:
     """The confirmed addresses that the user has left, and that still lead to the user."""
     had: set[Place] = field(default_factory=set)
     """All places that the user has left."""
-    merged_into: "User | None" = None
+    merged_into: User | None = None
     is_subscriber: bool = False
     left_with: set[Switch] = field(default_factory=set)
     """The opt-outs with which the user left the list. Ending one brings the user back."""
@@ -97,7 +97,7 @@ class User:
         return mailbox_of(self.person) is not None
 
     @property
-    def remaining(self) -> "User":
+    def remaining(self) -> User:
         """The user to whom this user's ids lead."""
         return self.merged_into or self
 

@@ -70,10 +70,10 @@ class Message:
     revision: int = 0
     """The revision of its broadcast, if it belongs to one."""
     may_be_held: bool = False
-    events: list["Message"] = field(default_factory=list)
-    stands_for: "Message | None" = None
+    events: list[Message] = field(default_factory=list)
+    stands_for: Message | None = None
     """The event that this message sends alone, because the event's digest was replaced."""
-    first: "Message | None" = None
+    first: Message | None = None
     """The message whose fallback this is."""
     unless: str | None = None
     earliest: float = 0
@@ -82,7 +82,7 @@ class Message:
     """Whether the time of this fallback begins when its first message, which has a send time, is queued."""
     follows_digest: bool = False
     """Whether it is the fallback of an event whose digest has closed. It then only joins others like it."""
-    origin: "Message | None" = None
+    origin: Message | None = None
     """The message that this one repeats or replays."""
     is_extra: bool = False
     """Whether it repeats a broadcast for a user who has got it."""

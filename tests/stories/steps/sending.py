@@ -320,7 +320,7 @@ class Row:
                 _fill_gaps(world, world.user(person), places)
         self.send.accept(world, self.addresses, self.written)
 
-    def supersedes(self, other: "Row") -> bool:
+    def supersedes(self, other: Row) -> bool:
         """Whether this row is newer, and has the same `replace_key` and exactly the same recipients."""
         has_same_key = self.send.replaces is not None and self.send.replaces == other.send.replaces
         return has_same_key and self._recipients == other._recipients and other.written < self.written

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Mapping
 from datetime import UTC, datetime
-from typing import TypeVar, cast
+from typing import cast
 from uuid import UUID, uuid4
 
 import msgspec
@@ -11,8 +11,6 @@ import msgspec
 from tidings_client.configuration import Target
 from tidings_client.errors import Problem, Refused, Unavailable, invalid
 from tidings_client.values import as_json
-
-T = TypeVar("T")
 
 PASSING = {408, 429}
 STILL_RUNNING = "idempotency_in_progress"
@@ -39,7 +37,7 @@ class Call(msgspec.Struct, frozen=True):
     body: bytes | None
     retry_body: bytes | None = None
 
-    def for_retry(self) -> "Call":
+    def for_retry(self) -> Call:
         """The request for further attempts."""
         return msgspec.structs.replace(self, body=self.retry_body or self.body)
 
@@ -107,7 +105,7 @@ def _add_written_at(request: object, defaults: object, at: datetime) -> object:
     )
 
 
-def read_answer(target: Target, answer: Answer, kind: type[T]) -> T:
+def read_answer[T](target: Target, answer: Answer, kind: type[T]) -> T:
     """The answer as `kind`.
 
     Raises:
@@ -135,7 +133,7 @@ def read_answer(target: Target, answer: Answer, kind: type[T]) -> T:
 def _read_problem(answer: Answer) -> Problem:
     try:
         return msgspec.json.decode(answer.body, type=Problem)
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         pass
     if answer.status < 400:  # noqa: PLR2004 - a redirect
         message = f"The gateway is at another URL: {answer.headers.get('location')}"

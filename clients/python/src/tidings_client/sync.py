@@ -6,7 +6,7 @@ from functools import cached_property, partial
 from itertools import chain, repeat
 from time import monotonic
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, Unpack, overload
+from typing import Any, Literal, Self, Unpack, overload
 from urllib.parse import quote, urlencode
 from uuid import UUID, uuid4
 
@@ -71,11 +71,7 @@ from tidings_client.repeating import Attempts, Outage, download_seconds, explain
 from tidings_client.users import LastNotification, as_erasure, as_identification, as_subscription, as_user_id
 from tidings_client.values import as_filters, as_id, with_numbers
 from tidings_client.warning_log import log_rejected, log_unknown, log_warnings
-
-if TYPE_CHECKING:
-    from tidings_client.connections import Connections
-
-T = TypeVar("T")
+lazy from tidings_client.connections import Connections
 
 LOOKS = (0.1, 0.1, 0.2, 0.4, 0.8)
 """Seconds between looks at a notification; later ones are two seconds apart."""
@@ -665,7 +661,7 @@ class Tidings:
             response = post()
             return post() if batch.add_channels(response) else response
 
-    def _call_api(
+    def _call_api[T](
         self,
         kind: type[T],
         method: str,
@@ -700,10 +696,7 @@ class Tidings:
         return find_target(self._url, self._api_key)
 
     @cached_property
-    def _connections(self) -> "Connections":
-        # Imported with the first call: whoever only imports a client does not wait for HTTP.
-        from tidings_client.connections import Connections  # noqa: PLC0415 - see above
-
+    def _connections(self) -> Connections:
         return Connections()
 
 

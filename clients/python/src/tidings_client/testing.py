@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from os import PathLike
 from threading import Lock
-from typing import Annotated, Any, TypeVar, get_args, get_origin
+from typing import Annotated, Any, get_args, get_origin
 from unittest.mock import patch
 from urllib.parse import parse_qsl, unquote
 from uuid import UUID, uuid4
@@ -25,8 +25,6 @@ from tidings_client.fake_users import FakeUsers
 from tidings_client.known_fields import explain_unknown_field, unknown_fields
 from tidings_client.options import Channel, Priority, UserChanges, with_defaults
 from tidings_client.sync import Tidings
-
-T = TypeVar("T")
 
 _NOWHERE = Target("", "")
 _FOLLOWERS = {"followers": True}
@@ -100,7 +98,7 @@ class FakeTidings:
         """Set the response to a call, such as `"GET", "/v1/topics/issue:17/followers"`."""
         self._responses[method.upper(), unquote(path)] = body
 
-    def answer(self, kind: type[T], method: str, url: str, body: object) -> T:
+    def answer[T](self, kind: type[T], method: str, url: str, body: object) -> T:
         """Record a client's call, and return its result."""
         path, _, query = url.partition("?")
         content = make_call(_NOWHERE, method, url, body).body
@@ -322,10 +320,10 @@ def fake_tidings(*, templates: str | PathLike[str] | None = None) -> Iterator[Fa
     """
     fake = FakeTidings(templates=templates)
 
-    def call(_: Tidings, kind: type[T], method: str, path: str, body: object = None, **__: object) -> T:
+    def call[T](_: Tidings, kind: type[T], method: str, path: str, body: object = None, **__: object) -> T:
         return fake.answer(kind, method, path, body)
 
-    async def call_async(
+    async def call_async[T](
         _: AsyncTidings, kind: type[T], method: str, path: str, body: object = None, **__: object
     ) -> T:
         return fake.answer(kind, method, path, body)

@@ -28,7 +28,7 @@ class _Result(msgspec.Struct):
 
     id: str | None = None
     warnings: list[RequestWarning] = []
-    items: "list[_Result]" = []
+    items: list[_Result] = []
 
 
 class _RecentWarnings:

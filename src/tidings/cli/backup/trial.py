@@ -77,6 +77,6 @@ async def _drop_database(admin_url: str, name: str) -> None:
             await connection.execute(NO_TIME_LIMITS)
             await connection.execute(_END_OWN_SESSIONS, name)
             await connection.execute(f"drop database if exists {name}")
-    except (CannotContinue, OSError, asyncpg.PostgresError, asyncpg.InterfaceError, asyncio.CancelledError):
+    except CannotContinue, OSError, asyncpg.PostgresError, asyncpg.InterfaceError, asyncio.CancelledError:
         warn(f"The temporary database may still exist. Remove it: DROP DATABASE IF EXISTS {name};")
         raise

@@ -113,7 +113,7 @@ class Postgres:
         try:
             lines = (self._data / "postmaster.pid").read_text().splitlines()
             return lines[0] == str(self._pid) and lines[-1].strip() == "ready"
-        except (OSError, IndexError):
+        except OSError, IndexError:
             return False
 
     async def _create_cluster(self, programs: Path, account: ServerAccount) -> None:

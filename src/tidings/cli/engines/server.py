@@ -78,7 +78,7 @@ def _find_server_process(pid_file: Path, data: Path) -> psutil.Process | None:
     try:
         process = psutil.Process(int(pid_file.read_text().split()[0]))
         return process if Path(process.cwd()) == data else None
-    except (psutil.Error, OSError, ValueError, IndexError):
+    except psutil.Error, OSError, ValueError, IndexError:
         return None
 
 

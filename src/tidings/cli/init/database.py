@@ -278,7 +278,7 @@ class DatabaseInit:
                 f"PostgreSQL refuses the password of {login.role} that is in {file}. Write the right one "
                 "there, or give all roles new ones with --new-passwords."
             ) from None
-        except (OSError, asyncpg.PostgresError):
+        except OSError, asyncpg.PostgresError:
             return  # the role may only log in from the services' machines
         await connection.close()
 

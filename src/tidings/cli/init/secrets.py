@@ -133,5 +133,5 @@ def _describe_public_key(folder: SecretsFolder, one: GeneratedSecret) -> Iterato
         return
     try:
         yield one.publication(text)
-    except (ValueError, TypeError):  # TypeError: the key is encrypted
+    except ValueError, TypeError:  # TypeError: the key is encrypted
         yield f"{folder.root / one.name} was kept, but does not contain a usable private key."

@@ -47,7 +47,7 @@ _REFERENCE = re.compile(r"\$\{(\w+)\}")
 log = structlog.get_logger(__name__)
 
 
-def warn_of_settings(process: str, services: "Sequence[Service[Any]]", unserved: Sequence[str] = ()) -> None:
+def warn_of_settings(process: str, services: Sequence[Service[Any]], unserved: Sequence[str] = ()) -> None:
     """Name what none of the `services` reads, doubtful values, and the `unserved` channels."""
     misspelt = dict(_find_misspelt_variables(services, os.environ))
     doubtful = dict(_find_doubtful_values(os.environ))
@@ -91,7 +91,7 @@ def _set_up_log(process: str, service: str) -> None:
 
 
 def _find_misspelt_variables(
-    services: "Sequence[Service[Any]]", environ: Mapping[str, str]
+    services: Sequence[Service[Any]], environ: Mapping[str, str]
 ) -> Iterator[tuple[str, str]]:
     """Find variables whose name is almost that of a setting, each with its probable name."""
     known = {name for one in services for name in file_names(one.settings, one.name)}

@@ -29,10 +29,10 @@ class Child(Protocol):
 class Observer(Protocol):
     """Is notified of what happens to supervised processes."""
 
-    def started(self, process: "Supervised") -> None:
+    def started(self, process: Supervised) -> None:
         """The process was started, for the first time or again; it has a new pid."""
 
-    def ended(self, process: "Supervised", code: int) -> None:
+    def ended(self, process: Supervised, code: int) -> None:
         """The process ended without being stopped. Raise to give up on it; otherwise it is started again."""
 
 

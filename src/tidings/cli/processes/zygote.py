@@ -20,6 +20,7 @@ from tidings.cli.processes.entry_point import run_service
 from tidings.cli.processes.messages import Ended, Event, Forked, Request, Result, RunJob
 from tidings.cli.processes.prctl import dies_with_parent, show_as
 from tidings.kit.imports import importing_at_start
+lazy from tidings.cli.setup.runner import run_job
 
 _SHARED = (
     "aiohttp",
@@ -176,8 +177,6 @@ def _run_request(request: Request) -> None:
 
 
 def _run_job(request: RunJob) -> None:
-    from tidings.cli.setup.runner import run_job  # noqa: PLC0415 - services do not need its libraries
-
     answers = os.dup(STDOUT)
     os.dup2(STDERR, STDOUT)
     try:

@@ -3,6 +3,7 @@
 from tidings.cli.setup.database import prepare
 from tidings.cli.setup.first_data import ensure_seeded, usable_relay_key
 from tidings.cli.setup.jobs import BrokerCheck, DatabaseSetup, Job, RelayKey
+lazy from tidings.cli.setup.broker import check_broker_is_free
 
 
 async def run_job(job: Job) -> str | None:
@@ -11,8 +12,6 @@ async def run_job(job: Job) -> str | None:
         await prepare(job)
         return None
     if isinstance(job, BrokerCheck):
-        from tidings.cli.setup.broker import check_broker_is_free  # noqa: PLC0415 - RabbitMQ's client is slow to import
-
         await check_broker_is_free(job)
         return None
     if isinstance(job, RelayKey):

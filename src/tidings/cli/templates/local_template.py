@@ -31,7 +31,7 @@ class LocalTemplate:
     compiled: CompiledTemplate
 
     @classmethod
-    def compile(cls, template_id: str, contents: Contents) -> "LocalTemplate":
+    def compile(cls, template_id: str, contents: Contents) -> LocalTemplate:
         """Compile the template, with the folder's partials.
 
         Raises:

@@ -15,6 +15,7 @@ from tidings.contracts.codes import Channel
 from tidings.kit.formats.text_files import decode_text
 from tidings.kit.memory_files import name_file
 from tidings.kit.settings import SettingsError, read_setting
+lazy from tidings.push.providers.webpush.keys import make_vapid_keys
 
 STOP_TIMEOUT = 8.0
 """How long services may take to finish their work when everything stops."""
@@ -134,7 +135,7 @@ def _top_level_names(providers_file: str | None) -> set[str]:
         return set()
     try:
         return set(tomllib.loads(decode_text(Path(providers_file).read_bytes())))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return set()  # the channel's service explains the error
 
 
@@ -158,8 +159,6 @@ def environment_of(service: str, environment: Mapping[str, str]) -> dict[str, st
 
 def _vapid_key(state: HomeState) -> str:
     if state.vapid_private_key is None:
-        from tidings.push.providers.webpush.keys import make_vapid_keys  # noqa: PLC0415 - most commands need no cryptography
-
         state.vapid_private_key = make_vapid_keys().private
     return state.vapid_private_key
 

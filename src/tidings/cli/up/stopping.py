@@ -3,9 +3,7 @@
 import asyncio
 import signal
 from collections.abc import Coroutine
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class Interrupted(Exception):
@@ -26,7 +24,7 @@ class ShutdownSequence:
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             loop.add_signal_handler(number, self._advance_shutdown)
 
-    async def unless_stopped(self, work: Coroutine[Any, Any, T]) -> T:
+    async def unless_stopped[T](self, work: Coroutine[Any, Any, T]) -> T:
         """The result of `work`, which is cancelled if the run ends first.
 
         Raises:

@@ -3,7 +3,6 @@
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from tidings.client.http import REPEATS, Answer, Params, RemoteProblem, ServiceHttp, Unsendable, open_session
 from tidings.client.paging import Listing, each, query
@@ -34,14 +33,12 @@ from tidings.contracts.templates import (
 )
 from tidings.kit.formats.compressed_etags import uncompressed_tag
 
-T = TypeVar("T")
-
 SECONDS = 30.0
 UNKNOWN = frozenset({"unknown_template", "unknown_version", "unknown_draft", "unknown_partial"})
 
 
 @dataclass(frozen=True, slots=True)
-class WithEtag(Generic[T]):
+class WithEtag[T]:
     """A response body with its entity tag, for conditional writes (`if_match`)."""
 
     value: T
@@ -61,7 +58,7 @@ class AuthoringClient:
 
     @classmethod
     @asynccontextmanager
-    async def open(cls, url: str, api_key: str) -> "AsyncIterator[AuthoringClient]":
+    async def open(cls, url: str, api_key: str) -> AsyncIterator[AuthoringClient]:
         """A client with kept connections to the gateway at `url`."""
         async with open_session() as session:
             yield cls(ServiceHttp(session, url, lambda: api_key, seconds=SECONDS, checks_numbers=True))
@@ -289,7 +286,7 @@ class AuthoringClient:
         answer = await self._http.call(method, path, body=body, headers=_build_if_match_header(if_match))
         return _parse_with_etag(answer, Template)
 
-    async def _find_with_etag(self, kind: type[T], path: str, params: Params) -> WithEtag[T] | None:
+    async def _find_with_etag[T](self, kind: type[T], path: str, params: Params) -> WithEtag[T] | None:
         try:
             answer = await self._http.call("GET", self._prefix + path, params=params, attempts=REPEATS)
         except RemoteProblem as refused:
@@ -299,7 +296,7 @@ class AuthoringClient:
         return _parse_with_etag(answer, kind)
 
 
-def _parse_with_etag(answer: Answer, kind: type[T]) -> WithEtag[T]:
+def _parse_with_etag[T](answer: Answer, kind: type[T]) -> WithEtag[T]:
     tag = answer.headers.get("ETag")
     return WithEtag(answer.read(kind), tag and uncompressed_tag(tag))
 

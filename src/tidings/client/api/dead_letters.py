@@ -39,7 +39,7 @@ class DeadLettersClient(HttpClient):
 
     @classmethod
     @asynccontextmanager
-    async def open(cls, url: str, api_key: str) -> "AsyncIterator[DeadLettersClient]":
+    async def open(cls, url: str, api_key: str) -> AsyncIterator[DeadLettersClient]:
         """A client with kept connections to the gateway at `url`."""
         async with open_session() as session:
             yield cls(ServiceHttp(session, url, lambda: api_key, seconds=SECONDS, checks_numbers=True))

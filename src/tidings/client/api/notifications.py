@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncGenerator, Collection, Container, Mapping
 from datetime import datetime
 from itertools import chain, repeat
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 from uuid import UUID
 
 from msgspec import UNSET, UnsetType, structs
@@ -29,8 +29,6 @@ from tidings.contracts.notifications import (
 )
 from tidings.contracts.subjects import SubjectMatches, SubjectSearch
 from tidings.kit.ids import new_id
-
-T = TypeVar("T")
 
 PATH = "/v1/notifications"
 SENDS = 5
@@ -284,7 +282,7 @@ class NotificationsClient(HttpClient):
         follow: bool = False,
         after: str | None = None,
         patience: float = PATIENCE,
-    ) -> AsyncGenerator[LiveStep, None]:
+    ) -> AsyncGenerator[LiveStep]:
         """Each step of a notification, past and future, until it is finished.
 
         With `follow`, the steps continue after that, for receipts. A lost connection is opened again and
@@ -306,7 +304,7 @@ class NotificationsClient(HttpClient):
         template_id: str | None = None,
         after: str | None = None,
         patience: float = PATIENCE,
-    ) -> AsyncGenerator[LiveStep, None]:
+    ) -> AsyncGenerator[LiveStep]:
         """Each step that matches all filters, from now on or after the event `after`, without an end.
 
         Lost connections and errors are handled as in `events`.
@@ -314,7 +312,7 @@ class NotificationsClient(HttpClient):
         params = query(status=status, channel=channel, user_id=user_id, template_id=template_id)
         return live_steps(self._http, "/v1/events", params, after=after, patience=patience)
 
-    async def _post_with_retries(
+    async def _post_with_retries[T](
         self, kind: type[T], path: str, body: object, *, key: str | None = None, params: Params | None = None
     ) -> T:
         """Post in up to five attempts, all with the same idempotency `key`."""

@@ -114,9 +114,7 @@ class PeopleClient(HttpClient):
         steps = [step async for step in self.follow_import(content, **options)]
         return cast("Imported", steps[-1])
 
-    def follow_import(
-        self, content: bytes, **options: Unpack[TableOptions]
-    ) -> AsyncGenerator[ImportCounts, None]:
+    def follow_import(self, content: bytes, **options: Unpack[TableOptions]) -> AsyncGenerator[ImportCounts]:
         """The same as `import_file`, but yields the progress, and at last the `Imported` result."""
         return follow_table(self._http, f"{PATH}/import", content, options)
 

@@ -47,7 +47,7 @@ class InboxesClient(HttpClient):
         answer = await self._http.call("POST", "/inboxes/withdrawals", body=wanted, attempts=REPEATS)
         return answer.read(WithdrawnMessages)
 
-    async def changes(self) -> AsyncGenerator[ChangedInboxes, None]:
+    async def changes(self) -> AsyncGenerator[ChangedInboxes]:
         """Changes from now on, until the connection ends. The first one says that any may have changed.
 
         Raises:

@@ -4,7 +4,6 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import TypeVar
 from uuid import UUID
 
 import msgspec
@@ -53,8 +52,6 @@ _ADDRESS_ONLY = "o"
 
 _IN_TEXT = re.compile(rf"((?:{UNSUBSCRIBE}|{PREFERENCES})(?:/|%2[Ff]))((?:[A-Za-z0-9_-]|%5[Ff]){{40,}})")
 _BLANK = re.compile("x{40,}")
-
-Shown = TypeVar("Shown")
 
 
 class ExpiredLink(InvalidLink):
@@ -212,7 +209,7 @@ def is_mute_link(secrets: Sequence[str], token: str) -> bool:
     return True
 
 
-def with_inert_links(shown: Shown) -> Shown:
+def with_inert_links[Shown](shown: Shown) -> Shown:
     """A copy of a text or a structure for anyone but its recipient, in which the links open no user."""
     if isinstance(shown, str) and not _IN_TEXT.search(shown):
         return shown

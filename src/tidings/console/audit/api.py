@@ -89,7 +89,7 @@ async def download_audit_log(
     asked = {"actor": actor, "action": action, "subject": subject.strip(), "since": since}
     try:
         return await download("audit-log", _stream_log_lines(context, _find_entries(context, asked)), COLUMNS)
-    except (ValueError, RemoteUnavailable):  # the page says so, and can be read without a service
+    except ValueError, RemoteUnavailable:  # the page says so, and can be read without a service
         return redirect(address_of("/audit-log", **asked))
 
 

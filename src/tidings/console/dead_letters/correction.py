@@ -134,7 +134,7 @@ def with_numbers(typed: object, saved: object) -> object:
         case dict(), dict():
             return {name: with_numbers(one, saved.get(name)) for name, one in typed.items()}
         case list(), list() if len(typed) == len(saved):
-            return list(map(with_numbers, typed, saved))
+            return list(map(with_numbers, typed, saved, strict=False))
         case str(), str() if _WITH_COMMA.search(saved) and _NUMBER.fullmatch(typed):
             return json.loads(typed)
     return typed

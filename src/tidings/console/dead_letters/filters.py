@@ -37,7 +37,7 @@ class ChosenFilter:
         return urlencode(self.typed)
 
     @property
-    def frozen(self) -> "ChosenFilter":
+    def frozen(self) -> ChosenFilter:
         """The same filter without later dead letters, so that an action affects only those it counted."""
         if self.wanted.until is not None:
             return self

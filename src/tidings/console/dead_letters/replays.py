@@ -48,7 +48,7 @@ class ReplayChoices:
     to_current_address: bool | UnsetType = UNSET
 
     @classmethod
-    def typed(cls, form: Form) -> "ReplayChoices":
+    def typed(cls, form: Form) -> ReplayChoices:
         """The options in a form. An unknown rate becomes the default."""
         rates = {str(rate): float(rate) for rate in RATES}
         return cls(

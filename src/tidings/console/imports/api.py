@@ -95,7 +95,7 @@ def _empty_page(context: RequestContext, chosen: dict[str, str], *, fault: str =
     )
 
 
-async def _encode_as_ndjson(pages: AsyncGenerator[Response[str], None]) -> AsyncGenerator[bytes, None]:
+async def _encode_as_ndjson(pages: AsyncGenerator[Response[str]]) -> AsyncGenerator[bytes]:
     async with aclosing(pages):
         async for page in pages:
             yield msgspec.json.encode(page.content) + b"\n"
@@ -121,7 +121,7 @@ class _ImportPage:
     def _is_sampling(self) -> bool:
         return not self._storing and self._form.text("do") != "check-all"
 
-    async def steps(self) -> AsyncGenerator[Response[str], None]:
+    async def steps(self) -> AsyncGenerator[Response[str]]:
         """The progress, and at last the whole page."""
         try:
             await self._inspect_upload()

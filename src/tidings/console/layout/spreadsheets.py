@@ -2,17 +2,16 @@
 
 from collections.abc import AsyncIterator, Callable, Mapping
 from functools import partial
-from typing import TypeVar
 
 from litestar.response import Stream
 
 from tidings.kit.formats.spreadsheets import as_csv, with_digits_kept
 from tidings.kit.ids import now
 
-T = TypeVar("T")
 
-
-async def download(name: str, rows: AsyncIterator[T], columns: Mapping[str, Callable[[T], object]]) -> Stream:
+async def download[T](
+    name: str, rows: AsyncIterator[T], columns: Mapping[str, Callable[[T], object]]
+) -> Stream:
     """A file with all rows, which are written as they arrive. `columns` maps each heading to its value."""
     headers = {
         "Content-Disposition": f'attachment; filename="{name}-{now():%Y-%m-%d}.csv"',
@@ -23,5 +22,5 @@ async def download(name: str, rows: AsyncIterator[T], columns: Mapping[str, Call
     return Stream(await as_csv(rows, marked), media_type="text/csv; charset=utf-8", headers=headers)
 
 
-def _format_cell(value: Callable[[T], object], row: T) -> object:
+def _format_cell[T](value: Callable[[T], object], row: T) -> object:
     return with_digits_kept(value(row))

@@ -4,12 +4,10 @@ import asyncio
 from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass
 from http import HTTPStatus
-from typing import Final, TypeVar
+from typing import Final
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.kit.errors import FieldFault, Problem
-
-T = TypeVar("T")
 
 Kinds = Collection[str | HTTPStatus]
 """Kinds of problems: their codes, their statuses, or `INVALID_FIELDS`."""
@@ -48,7 +46,7 @@ class Rejection:
         return faults or {"": self.detail}
 
 
-async def submit(call: Awaitable[T], *, only: Kinds = (), unless: Kinds = ()) -> T | Rejection:
+async def submit[T](call: Awaitable[T], *, only: Kinds = (), unless: Kinds = ()) -> T | Rejection:
     """The result of a call to the API, or its rejection.
 
     `only` and `unless` select the problems that the form can show. Any other problem is raised, and leads to
@@ -63,7 +61,7 @@ async def submit(call: Awaitable[T], *, only: Kinds = (), unless: Kinds = ()) ->
         return Rejection(problem.code, problem.detail, problem.errors)
 
 
-async def or_none(call: Awaitable[T], *, only: Kinds = ()) -> T | None:
+async def or_none[T](call: Awaitable[T], *, only: Kinds = ()) -> T | None:
     """The result of a call to the API; None if it is rejected. `only` is as for `submit`."""
     result = await submit(call, only=only)
     return None if isinstance(result, Rejection) else result
@@ -75,10 +73,10 @@ def _is_one_of(problem: Problem, kinds: Kinds) -> bool:
     return problem.code in kinds or problem.status in kinds
 
 
-async def optional(call: Awaitable[T], default: T) -> T:
+async def optional[T](call: Awaitable[T], default: T) -> T:
     """The result of a call, or the default if the call is rejected or does not finish in time."""
     try:
         async with asyncio.timeout(OPTIONAL_SECONDS):
             return await call
-    except (RemoteProblem, RemoteUnavailable, TimeoutError):
+    except RemoteProblem, RemoteUnavailable, TimeoutError:
         return default

@@ -216,7 +216,7 @@ Recipient = tuple[Notification, User | None]
 
 async def _with_people(
     context: RequestContext, notifications: AsyncIterator[Notification]
-) -> AsyncGenerator[Recipient, None]:
+) -> AsyncGenerator[Recipient]:
     """Each notification with its recipient. Recipients are looked up together, after the first one."""
     most = 1
     while batch := [one async for one in take_rows(notifications, most)]:
@@ -239,7 +239,7 @@ def _external_id(row: Recipient) -> str | None:
     return getattr(one.recipient, "external_id", None) or getattr(person, "external_id", None)
 
 
-async def _step_events(steps: AsyncGenerator[LiveStep, None]) -> AsyncGenerator[bytes, None]:
+async def _step_events(steps: AsyncGenerator[LiveStep]) -> AsyncGenerator[bytes]:
     """Server-sent events that only say that there are new steps. The stream ends with `steps`."""
     async with aclosing(steps):
         coming = asyncio.ensure_future(anext(steps))

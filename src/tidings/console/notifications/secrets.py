@@ -50,7 +50,7 @@ async def _fetch_template_shape(context: RequestContext, one: Notification) -> S
     """All variables of the template; plain texts if it cannot be read."""
     try:
         found = await context.tidings.authoring.template(one.template_id, version=one.template_version)
-    except (RemoteProblem, RemoteUnavailable):
+    except RemoteProblem, RemoteUnavailable:
         found = None
     if found is not None:
         return shape_of(found.value, one.channel, {})

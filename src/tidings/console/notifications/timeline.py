@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import zip_longest
-from typing import Final, TypeVar
+from typing import Final
 from uuid import UUID
 
 from tidings.console.layout.words import SUPPRESSED, in_words, label_of, plural
@@ -13,8 +13,6 @@ from tidings.contracts.explaining import ExplainedStep, Explanation
 from tidings.contracts.notifications import TimelineEvent
 from tidings.contracts.stored_details import TAKEN, read_call, read_template_version
 from tidings.contracts.users import SuppressionReason
-
-_Entry = TypeVar("_Entry", ExplainedStep, TimelineEvent)
 
 NAMES: Final = {
     Step.TEMPLATE: "Template version",
@@ -80,10 +78,10 @@ def version_used(found: Explanation) -> str | None:
     return next((read_template_version(one.detail) for one in passed), None)
 
 
-def once_for_each_target(steps: Sequence[_Entry]) -> list[_Entry]:
+def once_for_each_target[Entry: (ExplainedStep, TimelineEvent)](steps: Sequence[Entry]) -> list[Entry]:
     """The steps without the outcome of the whole notification, if it repeats that of one of its targets."""
 
-    def said(step: _Entry) -> tuple[object, ...]:
+    def said(step: Entry) -> tuple[object, ...]:
         return step.status, step.attempt, step.provider, step.detail
 
     of_targets = {said(step) for step in steps if step.target and step.status}

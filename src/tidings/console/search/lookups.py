@@ -5,7 +5,7 @@ import re
 from collections.abc import Awaitable, Iterable, Sequence
 from dataclasses import dataclass
 from email.utils import parseaddr
-from typing import Final, TypeVar
+from typing import Final
 from uuid import UUID
 
 from tidings.client.http import RemoteUnavailable
@@ -31,9 +31,6 @@ _NAME = re.compile(r"\s|@")
 
 
 _CORRELATION_ID = re.compile(r"[0-9a-f]{32}")
-
-T = TypeVar("T", bound=User | Notification | DeadLetterDetail | Suppression | AuditEntry)
-A = TypeVar("A")
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +86,7 @@ async def look_up(context: RequestContext, text: str) -> SearchResults:
     """Everything that the person can see and that has this address, id, request id, topic or subject."""
     away: list[str] = []
 
-    async def attempt(kind: str, lookup: Awaitable[A]) -> A | None:
+    async def attempt[A](kind: str, lookup: Awaitable[A]) -> A | None:
         try:
             async with asyncio.timeout(OPTIONAL_SECONDS):
                 return await lookup
@@ -99,7 +96,9 @@ async def look_up(context: RequestContext, text: str) -> SearchResults:
                 raise RemoteUnavailable("Nothing could be searched") from error
             return None
 
-    async def ask(kind: str, lookup: Awaitable[Sequence[T]]) -> Sequence[T]:
+    async def ask[T: User | Notification | DeadLetterDetail | Suppression | AuditEntry](
+        kind: str, lookup: Awaitable[Sequence[T]]
+    ) -> Sequence[T]:
         return list({one.id: one for one in await attempt(kind, lookup) or ()}.values())
 
     people = await ask("users", _search_people(context, text))
@@ -190,6 +189,6 @@ async def _search_audit_log(context: RequestContext, text: str) -> Sequence[Audi
     return [entry for page in found for entry in page.entries]
 
 
-async def _gather_found(asked: Iterable[Awaitable[A]]) -> list[A]:
+async def _gather_found[A](asked: Iterable[Awaitable[A]]) -> list[A]:
     """The responses without rejected ones: no record has or can have such an id."""
     return [one for one in await asyncio.gather(*map(or_none, asked)) if one is not None]

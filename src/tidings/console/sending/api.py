@@ -38,7 +38,7 @@ class SendPreview:
     words: str
     until: datetime | None = None
     detail: str = ""
-    channels: Sequence[tuple[ChannelOutlook, "SendPreview"]] = ()
+    channels: Sequence[tuple[ChannelOutlook, SendPreview]] = ()
 
 
 def outlook_of(dry: DryRun) -> SendPreview:

@@ -38,7 +38,7 @@ class PendingSignIn(msgspec.Struct, frozen=True, kw_only=True):
         """The sign-in in a cookie, if the provider's response belongs to it."""
         try:
             begun = msgspec.json.decode(cookie, type=cls)
-        except (msgspec.DecodeError, UnicodeError):
+        except msgspec.DecodeError, UnicodeError:
             return None
         return begun if hmac.compare_digest(begun.state.encode(), state.encode()) else None
 

@@ -33,7 +33,7 @@ def language_name(code: str) -> str:
     """The English name of a language tag; the tag itself if it has no name."""
     try:
         found = Locale.parse(code, sep="-").get_display_name("en")
-    except (UnknownLocaleError, ValueError):
+    except UnknownLocaleError, ValueError:
         return code
     return found or code
 

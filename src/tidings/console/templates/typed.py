@@ -77,7 +77,7 @@ def _follow_path(value: Any, steps: Sequence[str | int]) -> Any:  # noqa: ANN401
     for step in steps:
         try:
             value = value[step]
-        except (LookupError, TypeError):
+        except LookupError, TypeError:
             return None
     return value
 
@@ -87,6 +87,6 @@ def _parse_sample(text: str) -> dict[str, Any] | None:
         return None
     try:
         value = json.loads(text or "{}")
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return value if isinstance(value, dict) else None

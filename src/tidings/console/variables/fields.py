@@ -37,7 +37,7 @@ class FormField:
     example: str = ""
     fault: str = ""
     options: Sequence[tuple[str, str]] = ()
-    fields: Sequence["FormField"] = ()
+    fields: Sequence[FormField] = ()
     secret: bool = False
 
 

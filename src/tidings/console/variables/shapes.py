@@ -39,8 +39,8 @@ class Shape:
     required: bool = True
     nullable: bool = False
     options: tuple[object, ...] = ()
-    members: Mapping[str, "Shape"] = field(default_factory=dict)
-    item: "Shape | None" = None
+    members: Mapping[str, Shape] = field(default_factory=dict)
+    item: Shape | None = None
     secret: bool = False
 
 

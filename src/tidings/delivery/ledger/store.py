@@ -21,7 +21,7 @@ from functools import partial
 from itertools import chain, islice
 from math import inf
 from time import monotonic
-from typing import Final, TypeVar, cast
+from typing import Final, cast
 from uuid import UUID
 
 import structlog
@@ -68,7 +68,6 @@ MAX_STEPS = 100
 """Steps in one call. More would block Redis for too long."""
 _RENEW_CANARY = f"return {{redis.call('SET', KEYS[1], '1', 'EX', '{LEASE_SECONDS}', 'GET') and 1 or 0}}"
 
-T = TypeVar("T")
 
 log = structlog.get_logger(__name__)
 
@@ -231,7 +230,7 @@ class Ledger:
         # Redis still has the claim, which would make other workers wait.
         self._needs_restore = True
 
-    async def _call_redis(self, call: Callable[[], Awaitable[T]]) -> T:
+    async def _call_redis[T](self, call: Callable[[], Awaitable[T]]) -> T:
         """Run a call to Redis and track outages. Raises `LedgerUnavailable` if Redis is not responding."""
         if self._outage.is_unresponsive:
             self._needs_restore = True

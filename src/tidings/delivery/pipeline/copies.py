@@ -7,12 +7,12 @@ from collections.abc import Container, Iterator, Mapping
 
 from tidings.contracts.codes import Reason
 from tidings.contracts.messages import DeliveryMessage
-from tidings.delivery.channel import Content, OutboundMessage, Target
+from tidings.delivery.channel import OutboundMessage
 from tidings.delivery.outcome import Attempt, Expired, Failed, Outcome, Retry, Sent, Suppressed
 from tidings.delivery.pipeline.provider_outcomes import combine_outcomes
 
 
-def remaining_copies(
+def remaining_copies[Content, Target](
     outbound: OutboundMessage[Content, Target], sent: Sent
 ) -> Iterator[tuple[str, OutboundMessage[Content, Target] | Outcome]]:
     """Each copy (cc, bcc) that was not `sent` with its email: the message to send now, or its outcome."""

@@ -2,14 +2,12 @@
 
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import Generic
 
 from tidings.contracts.codes import Reason, WhenAmbiguous
 from tidings.contracts.explaining import ChannelDryRun, Would
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Contact
-from tidings.delivery.channel import Content, Target
 from tidings.delivery.outcome import Expired, Held, Outcome, Retry
 from tidings.delivery.pipeline.provider_outcomes import (
     as_parked_retry,
@@ -21,7 +19,7 @@ from tidings.delivery.routing.failover import FailoverRouter
 
 
 @dataclass(eq=False, repr=False)
-class ChannelDryRuns(Generic[Content, Target]):
+class ChannelDryRuns[Content, Target]:
     """Runs messages through the pipeline up to the first provider."""
 
     preparation: MessagePreparer[Content, Target]

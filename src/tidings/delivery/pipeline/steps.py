@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
-from typing import Generic
 from uuid import UUID
 
 from msgspec import Struct
@@ -16,7 +15,7 @@ from tidings.contracts.ledger import STOPPED
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Contact
-from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Target
+from tidings.delivery.channel import DeliveryChannel, OutboundMessage
 from tidings.delivery.concurrency import ConcurrencyLimit
 from tidings.delivery.ledger.arbiter import ClaimArbiter
 from tidings.delivery.ledger.claims import NO_RESPONSE, SendClaim, retry_for_ledger_outage
@@ -63,7 +62,7 @@ History = Mapping[str, ProviderAccepted | UnconfirmedSend]
 
 
 @dataclass(eq=False, repr=False)
-class Pipeline(Generic[Content, Target]):
+class Pipeline[Content, Target]:
     """Runs one channel's deliveries. Between messages, it stores nothing.
 
     For each priority, at most `slots` sends run at the same time, however many devices the users have.
@@ -172,7 +171,7 @@ class Pipeline(Generic[Content, Target]):
         return Attempt(combine_outcomes(list(outcomes.values())), others)
 
 
-class _Sends(Struct, Generic[Content, Target]):
+class _Sends[Content, Target](Struct):
     """The sends of one attempt: one to each address, device or copy. `waits` is None for a single address."""
 
     pipeline: Pipeline[Content, Target]

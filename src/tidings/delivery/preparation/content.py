@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Generic
 
 import msgspec
 
@@ -15,7 +14,7 @@ from tidings.contracts.secrets import without_quoted_values
 from tidings.contracts.templates import MUTE_URL, CompiledTemplate
 from tidings.contracts.unsubscribe_tag import with_link
 from tidings.contracts.users import Category, Contact
-from tidings.delivery.channel import Content, DeliveryChannel, Target
+from tidings.delivery.channel import DeliveryChannel
 from tidings.delivery.outcome import Failed, Retry
 from tidings.delivery.preparation import digests
 from tidings.delivery.preparation.links import RecipientLinks
@@ -43,7 +42,7 @@ class UnsendableContent(Failed):
 
 
 @dataclass(eq=False, repr=False)
-class ContentRenderer(Generic[Content, Target]):
+class ContentRenderer[Content, Target]:
     """Renders messages for one channel. Errors in a template are returned as outcomes."""
 
     channel: DeliveryChannel[Content, Target]
@@ -144,7 +143,7 @@ class ContentRenderer(Generic[Content, Target]):
         and rendering is retried. API callers cannot prevent these nulls, so they must not fail the message.
         """
 
-        async def compose(variables: Variables) -> "Content | Failed | Retry | None":
+        async def compose(variables: Variables) -> Content | Failed | Retry | None:
             """Render the template with these variables added to those of the message."""
             whole = msgspec.structs.replace(message, variables={**message.variables, **variables})
             return await self.channel.compose(template, whole, contact, added.links)

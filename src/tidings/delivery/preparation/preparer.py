@@ -3,7 +3,6 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Generic, TypeVar
 
 import msgspec
 
@@ -19,7 +18,7 @@ from tidings.contracts.stored_details import describe_template
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Category, Contact
-from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Target
+from tidings.delivery.channel import DeliveryChannel, OutboundMessage
 from tidings.delivery.outcome import Expired, Failed, Outcome, Retry, Suppressed
 from tidings.delivery.preparation import consent, digests
 from tidings.delivery.preparation.content import ContentRenderer, UnsendableContent
@@ -37,10 +36,8 @@ from tidings.kit.telemetry.tracing.spans import span
 _CAP_DETAILS = {Verdict.SKIPPED: "the user has set no limit", Verdict.UNKNOWN: "Redis is not responding"}
 _USER_CHANGED = Retry(Reason.PACED, "The user has changed while the message waited", after=1.0, counted=False)
 
-StopOutcome = TypeVar("StopOutcome", bound=Failed | Retry | Suppressed)
 
-
-class PreparedSends(msgspec.Struct, Generic[Content, Target], frozen=True):
+class PreparedSends[Content, Target](msgspec.Struct, frozen=True):
     """The messages to send, by the key of each address or device; at least one.
 
     `left_out` are the devices or addresses that none of the providers can reach.
@@ -55,7 +52,7 @@ class PreparedSends(msgspec.Struct, Generic[Content, Target], frozen=True):
 
 
 @dataclass(eq=False, repr=False)
-class MessagePreparer(Generic[Content, Target]):
+class MessagePreparer[Content, Target]:
     """Checks and composes messages: expiry, contact, template, consent, content, address, limits."""
 
     channel: DeliveryChannel[Content, Target]
@@ -355,7 +352,9 @@ def _apply_template_expiry(
     return message, Expired() if _has_expired(message, at, trace) else None
 
 
-def _trace_outcome(trace: Trace, step: Step, outcome: StopOutcome) -> StopOutcome:
+def _trace_outcome[StopOutcome: Failed | Retry | Suppressed](
+    trace: Trace, step: Step, outcome: StopOutcome
+) -> StopOutcome:
     """Add an outcome to the trace and return it. Its detail is left out, because it may quote a variable."""
     verdict = Verdict.WAITS if isinstance(outcome, Retry) else Verdict.STOPPED
     trace.note(step, verdict, outcome.reason)

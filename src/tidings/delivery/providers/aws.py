@@ -7,7 +7,6 @@ from typing import Final
 import aiohttp
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import Content, Target
 from tidings.delivery.outcome import Refused
 from tidings.delivery.providers.aws_credentials import AwsFields, NoAwsKey, create_key_source
 from tidings.delivery.providers.http import ApiReply, ApiRequest, HttpProvider
@@ -34,7 +33,7 @@ ACCOUNT_ERRORS: Final = frozenset(COMMON_ERRORS) - {"AccessDeniedException"}
 """The errors that cannot depend on the message. A key's policy can deny single senders and recipients."""
 
 
-class AwsProvider(HttpProvider[Content, Target]):
+class AwsProvider[Content, Target](HttpProvider[Content, Target]):
     """A provider that uses the AWS service `service`. Subclasses write their requests without a signature."""
 
     def __init__(

@@ -11,6 +11,9 @@ from importlib.util import find_spec
 from typing import Any, Final, Literal, Protocol
 
 import structlog
+lazy from botocore.config import Config
+lazy from botocore.credentials import create_credential_resolver
+lazy from botocore.session import Session
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.kit.security.sigv4 import AwsKey
@@ -153,10 +156,6 @@ class _RenewedKeys:
         return key
 
     def _load_credentials(self) -> object:
-        from botocore.config import Config  # noqa: PLC0415 - an extra
-        from botocore.credentials import create_credential_resolver  # noqa: PLC0415 - the same
-        from botocore.session import Session  # noqa: PLC0415 - the same
-
         logging.getLogger("botocore").setLevel(logging.WARNING)  # its debug lines contain tokens and keys
         session = Session()
         session.set_default_client_config(

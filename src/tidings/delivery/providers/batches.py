@@ -12,7 +12,7 @@ import structlog
 
 from tidings.contracts.codes import ErrorOwner, Priority
 from tidings.contracts.texts import without_quoted_text
-from tidings.delivery.channel import Content, OutboundMessage, RecordAndClaim, Send, Target
+from tidings.delivery.channel import OutboundMessage, RecordAndClaim, Send
 from tidings.delivery.outcome import Evidence, ProviderResponse, Refused, still_unknown
 from tidings.delivery.providers.http import ApiReply, ApiRequest, HttpProvider, RejectedMessage
 from tidings.delivery.providers.statuses import requested_delay
@@ -39,7 +39,7 @@ class _BatchMember:
     body: bytes
 
 
-class BatchProvider(HttpProvider[Content, Target]):
+class BatchProvider[Content, Target](HttpProvider[Content, Target]):
     """Base class for HTTP providers that accept several messages in one request, as a JSON array.
 
     Subclasses build that request and split its response. If the provider supports idempotency keys

@@ -5,7 +5,7 @@ import sys
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import BeforeBody, Content, OutboundMessage, ProbeResult, Provider, Target
+from tidings.delivery.channel import BeforeBody, OutboundMessage, ProbeResult, Provider
 from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.kit.ids import now
@@ -15,7 +15,7 @@ class ConsoleConfig(ProviderConfig, frozen=True, kw_only=True, tag="console"):
     """Prints every message and sends nothing."""
 
 
-class ConsoleProvider(Provider[Content, Target]):
+class ConsoleProvider[Content, Target](Provider[Content, Target]):
     """Accepts every message, and writes it to standard output: by default as one line of JSON."""
 
     def __init__(self, name: str, _config: ProviderConfig, _resources: object) -> None:

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from http import HTTPStatus
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 from urllib.parse import quote_plus
 
 import aiohttp
@@ -15,7 +15,7 @@ from yarl import URL
 
 import tidings
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import BeforeBody, Content, OutboundMessage, ProbeResult, Provider, Target
+from tidings.delivery.channel import BeforeBody, OutboundMessage, ProbeResult, Provider
 from tidings.delivery.outcome import Evidence, ProviderAccepted, ProviderResponse, Refused
 from tidings.delivery.providers.statuses import evidence_of_status, owner_of_status, requested_delay
 from tidings.kit.diagnosis.clocks import clock_in
@@ -28,7 +28,6 @@ MAX_REPLY_BYTES = 65_536
 MAX_CONNECT_TIMEOUT = 10.0
 JSON = {"Content-Type": "application/json", "Accept": "application/json"}
 
-T = TypeVar("T")
 _UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]+")
 _SLICE_BYTES = 256 * 1024
 """Larger bodies are streamed. aiohttp and TLS would copy the whole body, also from a `BytesIO`."""
@@ -85,11 +84,11 @@ class ApiReply:
         listed = self.members.get(name)
         return [one for one in listed if isinstance(one, dict)] if isinstance(listed, list) else []
 
-    def decoded(self, kind: type[T]) -> T | None:
+    def decoded[T](self, kind: type[T]) -> T | None:
         """The body as JSON of this kind; None if it has another format."""
         try:
             return msgspec.json.decode(self.body, type=kind)
-        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
             return None
 
 
@@ -124,7 +123,7 @@ class RejectedMessage:
     accepted_copies: tuple[str, ...] = ()
 
 
-class HttpProvider(Provider[Content, Target]):
+class HttpProvider[Content, Target](Provider[Content, Target]):
     """A provider with an HTTP API. Subclasses write the request and interpret the response.
 
     If there is no connection, that is an outage. After the request was sent, a missing response is ambiguous.

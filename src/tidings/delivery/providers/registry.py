@@ -4,18 +4,16 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import reduce
 from operator import or_
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from tidings.delivery.channel import Provider
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.delivery.receipts.webhook import Webhook
 from tidings.kit.settings import SettingsError
 
-Resources = TypeVar("Resources")
-
 
 @dataclass(frozen=True, slots=True)
-class Kind(Generic[Resources]):
+class Kind[Resources]:
     """A type of provider, such as `smtp`: its config class, and factories for the provider and its webhook.
 
     `provider` and `webhook` get the provider's name, its config and the channel's resources. `webhook`
@@ -27,7 +25,7 @@ class Kind(Generic[Resources]):
     webhook: Callable[[str, Any, Resources], Webhook | None] | None = None
 
 
-class Registry(Generic[Resources]):
+class Registry[Resources]:
     """The types of providers that a channel supports. `config_type` is the union of their configs.
 
     `plugins` is the kind of all providers from other packages.

@@ -5,15 +5,7 @@ from datetime import timedelta
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.messages import Receipt, ReceiptKind
-from tidings.delivery.channel import (
-    SANDBOX,
-    BeforeBody,
-    Content,
-    OutboundMessage,
-    ProbeResult,
-    Provider,
-    Target,
-)
+from tidings.delivery.channel import SANDBOX, BeforeBody, OutboundMessage, ProbeResult, Provider
 from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.delivery.receipts.publisher import PublishReceipts
 from tidings.kit.broker.port import BrokerUnavailable
@@ -23,7 +15,7 @@ NOTHING_SENT = "Sandbox: nothing was sent"
 _BETWEEN_RECEIPTS = timedelta(milliseconds=1)
 
 
-class SandboxProvider(Provider[Content, Target]):
+class SandboxProvider[Content, Target](Provider[Content, Target]):
     """A provider for test notifications, which accepts messages without sending them.
 
     Subclasses override `_simulate_rejection` or `_simulate_receipts` to simulate failures for reserved test

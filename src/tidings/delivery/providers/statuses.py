@@ -102,7 +102,7 @@ def _parse_delay(given: str) -> float | None:
 def _seconds_until_date(given: str) -> float | None:
     try:
         then = parsedate_to_datetime(given)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     # A date with the zone -0000 is parsed without one. HTTP dates are always in UTC.
     return (then.replace(tzinfo=then.tzinfo or UTC) - now()).total_seconds()

@@ -99,7 +99,7 @@ def _mask_body(body: bytes) -> str:
     try:
         fields = dict(parse_qsl(body.decode())) if _FORM.fullmatch(body) else msgspec.json.decode(body)
         return msgspec.json.encode(_mask_value(fields)).decode()
-    except (msgspec.DecodeError, UnicodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeError, RecursionError:
         return ""
 
 

@@ -12,7 +12,7 @@ from functools import partial
 from hashlib import sha256
 from math import inf
 from time import monotonic
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from uuid import UUID
 
 from redis.asyncio import Redis
@@ -30,7 +30,6 @@ _CLEARING_SECONDS: Final = 15
 _POLL_SECONDS: Final = 0.05
 _UNMATCHED: Final = "unmatched:"
 
-Report = TypeVar("Report", bound=AnyReceipt)
 
 _unless_redis_fails = partial(unless_redis_fails, "receipt_memory_unavailable")
 
@@ -41,7 +40,7 @@ class ReceiptMemory:
     def __init__(self, redis: Redis) -> None:
         self._redis = redis
 
-    async def unseen(self, receipts: Sequence[Report]) -> list[Report]:
+    async def unseen[Report: AnyReceipt](self, receipts: Sequence[Report]) -> list[Report]:
         """The receipts that were not applied in the last 7 days, each event once."""
         events = {_seen_key(receipt): receipt for receipt in receipts}
         marks: Sequence[object] = [None] * len(events)

@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 import structlog
 from msgspec import structs
@@ -19,8 +19,6 @@ from tidings.contracts.users.suppressions import UNKNOWN_TO_PROVIDER, describe_u
 from tidings.delivery.receipts.causes import CauseFinder
 from tidings.delivery.receipts.memory import SOFT_BOUNCE_LIMIT, ReceiptMemory
 from tidings.delivery.receipts.rejections import RejectedWebhooks
-
-T = TypeVar("T")
 
 ADDRESSES_AT_ONCE = 10
 
@@ -181,7 +179,7 @@ def _describe_source(receipt: AnyReceipt) -> str:
     return f"{receipt.provider}: {' '.join(HIDDEN if '://' in word else word for word in words)}"
 
 
-async def run_concurrently(limit: int, call: Callable[[T], Awaitable[None]], items: Iterable[T]) -> None:
+async def run_concurrently[T](limit: int, call: Callable[[T], Awaitable[None]], items: Iterable[T]) -> None:
     """Call the function for each item, at most `limit` at a time.
 
     The first error is raised after all calls.

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import Any, Literal, Protocol, TypeVar, runtime_checkable
+from typing import Any, Literal, Protocol, runtime_checkable
 
 import msgspec
 
@@ -21,7 +21,6 @@ EARLIEST_CLOCK = timedelta(minutes=5)
 
 WebhookEvent = Receipt | AddressReceipt | SubscriptionChange | NewReply
 
-T = TypeVar("T")
 
 _UNREADABLE = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 
@@ -112,7 +111,7 @@ def check_age(signed_at: str, oldest: timedelta = OLDEST) -> None:
         )
 
 
-def decode_json(body: bytes | str, kind: type[T]) -> T:
+def decode_json[T](body: bytes | str, kind: type[T]) -> T:
     """Decode the JSON of a verified request. Null counts as a missing field or element.
 
     Raises:
@@ -127,7 +126,7 @@ def decode_json(body: bytes | str, kind: type[T]) -> T:
         raise _build_malformed_error(error) from error
 
 
-def decode_json_array(body: bytes, kind: type[T]) -> list[T | Unreadable]:
+def decode_json_array[T](body: bytes, kind: type[T]) -> list[T | Unreadable]:
     """Decode the JSON array of a verified request. Each element is decoded separately.
 
     Raises:
@@ -146,7 +145,7 @@ def time_from_unix(seconds: float | None) -> datetime:
         return now()
     try:
         return clamp_to_now(datetime.fromtimestamp(seconds, UTC))
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return now()
 
 
@@ -161,7 +160,7 @@ def join_detail(*parts: str | None) -> str | None:
     return text[:DETAIL_CHARS] or None
 
 
-def _decode_element(raw: msgspec.Raw, kind: type[T]) -> T | Unreadable:
+def _decode_element[T](raw: msgspec.Raw, kind: type[T]) -> T | Unreadable:
     try:
         return decode_json(bytes(raw), kind)
     except Malformed as error:

@@ -1,7 +1,6 @@
 """Reads messages from the broker, as the first step of every consumer of a channel, and writes reports."""
 
 from enum import Enum, auto
-from typing import TypeVar
 
 import msgspec
 import structlog
@@ -13,12 +12,10 @@ from tidings.kit.broker.port import Delivery, Message, Reject
 from tidings.kit.ids import new_id
 from tidings.kit.telemetry.logs import continue_trace, trace_headers
 
-T = TypeVar("T")
-
 log = structlog.get_logger(__name__)
 
 
-def read_message(delivery: Delivery, kind: type[T]) -> T | Reject:
+def read_message[T](delivery: Delivery, kind: type[T]) -> T | Reject:
     """The decoded body, or a dead letter if it cannot be read. Starts the message's log context and trace."""
     continue_trace(delivery.message.headers)
     try:
@@ -53,7 +50,7 @@ class DeliveryKind(Enum):
     """The notification was sent, but its provider has reported that one device did not get it."""
 
     @classmethod
-    def of(cls, delivery: Delivery) -> "DeliveryKind":
+    def of(cls, delivery: Delivery) -> DeliveryKind:
         """Classify a broker delivery by its redelivery flag, attempt number and headers."""
         republished = delivery.message.headers.get(REPUBLISHED)
         if delivery.redelivered or republished == REQUEUED:

@@ -7,7 +7,7 @@ which say nothing without the service secret. A report may quote only a part of 
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from hashlib import blake2b, sha256
-from typing import Final, TypeVar, cast
+from typing import Final, cast
 from uuid import UUID
 
 from msgspec import structs
@@ -34,8 +34,6 @@ _KEPT_CHARACTER: Final = re.compile(r"[^\s-]")
 _WORD: Final = re.compile(r"""[^\s"'<>]{4,}""")
 _LIKE_A_SECRET: Final = re.compile(r"\d|://")
 _STATUS: Final = re.compile(r"\W*+(?:[245]\d\d-?)?(?:[245]\.\d{1,3}\.\d{1,3})?\W*")
-
-Report = TypeVar("Report", Receipt, StatusEvent)
 
 
 class SecretRedactor:
@@ -66,7 +64,7 @@ class SecretRedactor:
         with unless_redis_fails("quoted_secrets_unavailable"):
             await self._redis.set(_redis_key(notification_id), fingerprints, ex=KEPT_SECONDS)
 
-    async def redact(self, reports: Sequence[Report]) -> list[Report]:
+    async def redact[Report: (Receipt, StatusEvent)](self, reports: Sequence[Report]) -> list[Report]:
         """Return the delivery reports with dots in place of the message secrets that they quote.
 
         If the secrets are unknown, as when Redis is down, every word that looks like a code or link is

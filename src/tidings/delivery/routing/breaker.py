@@ -44,7 +44,7 @@ class _Cooldown:
 class CallPermit:
     """A circuit breaker's permission to make one call. `end` must be called once."""
 
-    def __init__(self, breaker: "Breaker", generation: int) -> None:
+    def __init__(self, breaker: Breaker, generation: int) -> None:
         self._breaker = breaker
         self._generation = generation
 

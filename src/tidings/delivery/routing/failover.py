@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from functools import cache, lru_cache, partial
 from math import inf
 from time import monotonic
-from typing import Any, Generic, TypeGuard
+from typing import Any, TypeGuard
 
 import msgspec
 from prometheus_client import Counter, Histogram
@@ -22,7 +22,7 @@ from prometheus_client import Counter, Histogram
 from tidings.contracts.codes import ErrorOwner, Priority, Reason, Step, Verdict, WhenAmbiguous
 from tidings.contracts.stored_details import CANNOT_REACH, describe_call
 from tidings.contracts.tracing import Trace
-from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Provider, Target
+from tidings.delivery.channel import DeliveryChannel, OutboundMessage, Provider
 from tidings.delivery.ledger.claims import ALLOW_DUPLICATES, SendClaim
 from tidings.delivery.outcome import (
     Evidence,
@@ -87,7 +87,7 @@ class SendStopped(Exception):
         self.outcome = outcome
 
 
-class _RoutedMessage(msgspec.Struct, Generic[Content, Target]):
+class _RoutedMessage[Content, Target](msgspec.Struct):
     """The state of one message during failover. `refusals` are from the providers that were tried."""
 
     outbound: OutboundMessage[Content, Target]
@@ -124,7 +124,7 @@ class _RoutedMessage(msgspec.Struct, Generic[Content, Target]):
 
 
 @dataclass(eq=False, repr=False)
-class FailoverRouter(Generic[Content, Target]):
+class FailoverRouter[Content, Target]:
     """Sends each message through the first provider that accepts it.
 
     `slots` is the worker's concurrency for each priority, which the providers share.

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
 from math import inf
-from typing import Any, Generic
+from typing import Any
 
 from prometheus_client import Gauge
 from redis.asyncio import Redis
@@ -15,7 +15,7 @@ from redis.asyncio import Redis
 from tidings.contracts.allowances import RANKED
 from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.providers import BreakerState
-from tidings.delivery.channel import Content, Provider, Target
+from tidings.delivery.channel import Provider
 from tidings.delivery.outcome import Held, ProviderResponse, Refused
 from tidings.delivery.providers_file import Providers
 from tidings.delivery.routing.breaker import LONGEST_PAUSE, Breaker, CallPermit, is_provider_throttle
@@ -45,7 +45,7 @@ CREDENTIAL_REFUSED = Gauge(
 
 
 @dataclass(eq=False, repr=False)
-class Route(Generic[Content, Target]):
+class Route[Content, Target]:
     """One provider with its breaker, its budget, the senders that it rejects, and recent calls.
 
     A route applies to messages of one `priority`, because lower priorities use up their budget sooner.
@@ -64,11 +64,11 @@ class Route(Generic[Content, Target]):
         self.breaker = self.scope.breaker
         self.senders = self.scope.senders
 
-    def for_lane(self, priority: Priority) -> "Route[Content, Target]":
+    def for_lane(self, priority: Priority) -> Route[Content, Target]:
         """A copy of this route for another priority. Both share the provider, breaker and budget."""
         return Route(self.provider, self.scope, self.budget, self.calls, self.queue, priority=priority)
 
-    def first_waiting_lane(self) -> "Route[Content, Target]":
+    def first_waiting_lane(self) -> Route[Content, Target]:
         """This provider's route for the highest priority that cannot send now; `self` if all can."""
         return next(
             (route for route in map(self.for_lane, self.budget.lanes) if route.seconds_until_ready()), self
@@ -182,7 +182,7 @@ class Route(Generic[Content, Target]):
             self.queue.rate.record_throttle(seconds, min(response.retry_after or 1.0, LONGEST_PAUSE))
 
 
-class SenderRoute(Route[Content, Target]):
+class SenderRoute[Content, Target](Route[Content, Target]):
     """A provider for the messages of one sender. If it rejects the sender, only these messages wait."""
 
     def __init__(self, route: Route[Content, Target], sender: str) -> None:
@@ -221,12 +221,12 @@ class SenderRoute(Route[Content, Target]):
         return paused and self.senders.seconds_until_ready(self.sender) >= super().seconds_until_ready()
 
 
-def rejected_senders(route: Route[Content, Target]) -> list[SenderRoute[Content, Target]]:
+def rejected_senders[Content, Target](route: Route[Content, Target]) -> list[SenderRoute[Content, Target]]:
     """A route for each sender that is paused because this provider rejects it."""
     return [SenderRoute(route, sender) for sender in route.senders.paused()]
 
 
-class Routes(Generic[Content, Target]):
+class Routes[Content, Target]:
     """The routes of all providers of a channel, by name and by lane."""
 
     def __init__(

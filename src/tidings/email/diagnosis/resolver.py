@@ -2,14 +2,13 @@
 
 import asyncio
 from ipaddress import ip_address
-from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
+
+lazy import dns.asyncresolver
+lazy from dns.resolver import Answer
 
 from tidings.kit.production import is_reserved
 from tidings.kit.settings import CannotStart
-
-if TYPE_CHECKING:
-    from dns.resolver import Answer
 
 ANSWER_SECONDS = 4.0
 """The time limit for all queries of one check, and so for each query."""
@@ -50,11 +49,9 @@ class DnsRecords:
         answer = await self._query_records(name, "MX")
         return [one.exchange.to_text(omit_final_dot=True).strip(".") for one in answer or ()]
 
-    async def _query_records(self, name: str, kind: str) -> "Answer | None":
+    async def _query_records(self, name: str, kind: str) -> Answer | None:
         if is_reserved(name):  # it cannot be registered, so there is no need to ask resolvers
             return None
-        import dns.asyncresolver  # noqa: PLC0415 - slow, and only diagnoses need it
-
         try:
             async with self._semaphore:
                 # Create one each time, because the system's resolvers may have changed.
@@ -64,7 +61,7 @@ class DnsRecords:
                     host, resolver.port = self._nameserver
                     resolver.nameservers = [host]
                 return await resolver.resolve(dns.name.from_text(name), kind, search=False)
-        except (dns.resolver.NXDOMAIN, dns.resolver.NoAnswer):
+        except dns.resolver.NXDOMAIN, dns.resolver.NoAnswer:
             return None
         except (dns.exception.DNSException, OSError) as error:
             raise DnsUnresponsive(f"The DNS is not responding for {name} ({type(error).__name__})") from error

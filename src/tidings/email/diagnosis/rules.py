@@ -126,5 +126,5 @@ def _same_key(published: str, ours: bytes) -> bool:
         raw = b64decode("".join(published.split()), validate=True)
         # An RSA key can be written in two ways. Compare the parsed keys.
         return raw == ours or load_der_public_key(raw) == load_der_public_key(ours)
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         return False

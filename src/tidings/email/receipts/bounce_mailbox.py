@@ -82,7 +82,7 @@ class _Handler:
         envelope.rcpt_tos.append(address)
         return "250 2.1.5 Ok"
 
-    async def handle_DATA(self, server: "_Server", _session: Session, envelope: Envelope) -> str:  # noqa: N802 - aiosmtpd's name
+    async def handle_DATA(self, server: _Server, _session: Session, envelope: Envelope) -> str:  # noqa: N802 - aiosmtpd's name
         """Accept an email once its receipts are durable."""
         if server.beginning.size > MAX_MAIL_BYTES:
             MAILS.labels("too_large").inc()

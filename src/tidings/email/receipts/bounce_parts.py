@@ -13,7 +13,6 @@ from email.parser import BytesHeaderParser
 from email.policy import compat32
 from html import unescape
 from itertools import islice
-from typing import TypeAlias
 
 from tidings.kit.mail.charsets import codec_for, decode
 
@@ -40,8 +39,8 @@ _RETURNED = re.compile(
     re.IGNORECASE,
 )
 
-Part: TypeAlias = "Message[str, str]"
-Fields: TypeAlias = "defaultdict[str, list[str]]"
+type Part = Message[str, str]
+type Fields = defaultdict[str, list[str]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,7 +145,7 @@ def _read_type_parameter(part: Part, name: str) -> str:
     """A parameter of the content type; empty if it is missing or damaged."""
     try:
         value = part.get_param(name, "")
-    except (TypeError, ValueError):  # the library raises for some parameters in the form of RFC 2231
+    except TypeError, ValueError:  # the library raises for some parameters in the form of RFC 2231
         return ""
     return value if isinstance(value, str) else value[2]
 

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 from email.errors import HeaderParseError
 from email.header import decode_header
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from tidings.email.receipts.bounce_parts import BounceMail, text_in
 from tidings.email.receipts.verdicts import BLAMELESS, DEFERRED, MailboxVerdict, verdict_of
@@ -24,7 +24,7 @@ class Passage(NamedTuple):
     """The whole text; empty if it is also about other recipients."""
 
 
-Finding: TypeAlias = tuple[MailboxVerdict, str | None, str]
+type Finding = tuple[MailboxVerdict, str | None, str]
 """The verdict, the address (if it certainly is the email's recipient), and the server's text."""
 
 _MAX_ADDRESSES = 50
@@ -175,6 +175,6 @@ def _decode_mail_header(mail: BounceMail, name: str) -> str:
     header = str(mail.headers.get(name, ""))[:1_000]
     try:
         pieces = decode_header(header)
-    except (HeaderParseError, ValueError):
+    except HeaderParseError, ValueError:
         return header
     return "".join(one if isinstance(one, str) else text_in(one, charset) for one, charset in pieces)

@@ -60,7 +60,7 @@ class Cause(Enum):
     """The server or the network has a problem."""
 
     @property
-    def blame(self) -> "Blame":
+    def blame(self) -> Blame:
         """The owner of the problem, and its scope."""
         return _BLAMES[self]
 

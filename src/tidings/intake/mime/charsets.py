@@ -123,5 +123,5 @@ def _word_bytes(charset: str, encoding: str, word: str) -> bytes | None:
         # Some programs leave letters in a word unencoded.
         data = word.encode("ascii" if word.isascii() else _find_codec(charset) or "utf-8")
         return a2b_base64(data + b"===") if encoding in "bB" else a2b_qp(data, header=True)
-    except (Error, UnicodeError):
+    except Error, UnicodeError:
         return None

@@ -24,7 +24,7 @@ _SINGLE_BYTES = {b"(B": {}, b"(J": str.maketrans("\\~", "¥\u203e"), b"(I": _KAN
 def from_iso_2022_jp(data: bytes) -> str:
     """The text, in which escape sequences switch between the character sets."""
     pieces = [b"(B", *_ESCAPE.split(data)]
-    return "".join(map(_in_set, pieces[::2], pieces[1::2]))
+    return "".join(map(_in_set, pieces[::2], pieces[1::2], strict=False))
 
 
 def _in_set(escape: bytes, data: bytes) -> str:

@@ -53,7 +53,7 @@ class Part:
     `charset` is that of unencoded headers, also in the parts inside it.
     """
 
-    headers: "Message[str, str]"
+    headers: Message[str, str]
     body: memoryview
     charset: str | None = None
     head_bytes: int = 0
@@ -115,7 +115,7 @@ class Part:
             return None
         return replace(self, body=memoryview(bytes(self.body).replace(b"\r\n", b"\n"))).content()
 
-    def children(self) -> Iterator["Part"]:
+    def children(self) -> Iterator[Part]:
         """The parts of a multipart. Without its boundary, there are none."""
         boundary = parameter_text(self.headers.get_param("boundary")).rstrip()
         if self.headers.get_content_maintype() != "multipart" or not boundary:
@@ -172,9 +172,7 @@ def _split_at_boundary(body: memoryview, boundary: bytes) -> Iterator[memoryview
         yield body[start:]
 
 
-def split_head(
-    raw: memoryview, charset: str | None
-) -> tuple["Message[str, str]", memoryview, str | None, int]:
+def split_head(raw: memoryview, charset: str | None) -> tuple[Message[str, str], memoryview, str | None, int]:
     """The headers, the body, the charset of unencoded headers, and the number of bytes read as headers.
 
     The charset is `charset` if the part names none.

@@ -5,6 +5,9 @@ from urllib.parse import urlsplit
 
 from tidings.kit.broker.port import Broker, BrokerTopology
 from tidings.kit.installation.guard import Marks
+lazy from tidings.kit.broker.postgres.broker import open_postgres, open_postgres_marks
+lazy from tidings.kit.broker.rabbitmq.broker import open_rabbitmq
+lazy from tidings.kit.broker.rabbitmq.link import open_rabbitmq_marks
 
 PUBLISH_TIMEOUT = 5.0
 """Seconds that a publish may take before it raises `BrokerUnavailable`.
@@ -28,12 +31,8 @@ def open_broker(
     # Each client library uses megabytes of memory, so only the selected one is imported.
     match urlsplit(url).scheme:
         case "amqp" | "amqps":
-            from tidings.kit.broker.rabbitmq.broker import open_rabbitmq  # noqa: PLC0415 - see above
-
             return open_rabbitmq(url, topology, publish_timeout)
         case "postgresql" | "postgres":
-            from tidings.kit.broker.postgres.broker import open_postgres  # noqa: PLC0415 - see above
-
             return open_postgres(url, topology, publish_timeout)
         case scheme:
             raise ValueError(
@@ -44,9 +43,5 @@ def open_broker(
 def open_broker_marks(url: str) -> AbstractAsyncContextManager[Marks]:
     """The ids of the installation that the broker at `url` belongs to. Errors become `BrokerUnavailable`."""
     if urlsplit(url).scheme.startswith("amqp"):
-        from tidings.kit.broker.rabbitmq.link import open_rabbitmq_marks  # noqa: PLC0415 - see above
-
         return open_rabbitmq_marks(url)
-    from tidings.kit.broker.postgres.broker import open_postgres_marks  # noqa: PLC0415 - see above
-
     return open_postgres_marks(url)

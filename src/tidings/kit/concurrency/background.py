@@ -91,6 +91,6 @@ def _report_failure(task: asyncio.Task[object]) -> None:
         return
     try:
         task.result()
-    except (Exception, asyncio.CancelledError):  # A library may have cancelled a future inside the task.
+    except Exception, asyncio.CancelledError:  # A library may have cancelled a future inside the task.
         _failed_tasks.get([]).append(task.get_name())
         log.exception("task_failed", task=task.get_name())

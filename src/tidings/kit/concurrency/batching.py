@@ -4,18 +4,15 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from math import inf
 from time import monotonic
-from typing import Generic, TypeVar
 
 from tidings.kit.concurrency.fair_queuing import URGENT, FairQueue, TrafficClass, current_traffic_class
 from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.telemetry.logs import current_span
 from tidings.kit.telemetry.tracing.spans import tracing
 
-I = TypeVar("I")  # noqa: E741 - the item
-O = TypeVar("O")  # noqa: E741 - its result
-_Entry = tuple[I, asyncio.Future[O], str | None]
+type _Entry[I, O] = tuple[I, asyncio.Future[O], str | None]
 """An item, the future of its result, and the span of its caller."""
-_EntriesByClass = dict[TrafficClass, list[_Entry[I, O]]]
+type _EntriesByClass[I, O] = dict[TrafficClass, list[_Entry[I, O]]]
 ISOLATION_SECONDS = 10
 """How long a traffic class stays isolated after a failure. One success does not show the cause is gone."""
 QUIET_FACTOR = 1.25
@@ -30,7 +27,7 @@ def linger_for(linger: float, *, gap: float) -> float:
     return linger if gap < QUIET_FACTOR * linger else 0.0
 
 
-class Batcher(Generic[I, O]):
+class Batcher[I, O]:
     """Combines many concurrent calls into a few calls of `flush`, each with a batch of items.
 
     If no batch is running, a call starts one immediately, so there is no extra delay. Under load, a batch

@@ -11,13 +11,12 @@ from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future
 from ssl import SSLError
 from threading import Thread
-from typing import Any, TypeVar
+from typing import Any
 
 import uvloop
 
 _DnsQuery = tuple[str, int | str | None, frozenset[tuple[str, int]]]
 _Addresses = list[tuple[Any, ...]]
-P = TypeVar("P", bound=asyncio.BaseProtocol)
 
 
 def run_in_loop(main: Coroutine[Any, Any, None]) -> None:
@@ -45,7 +44,7 @@ class _ThreadedDnsLoop(uvloop.Loop):
                 self._lookups.pop(query).set_exception(socket.gaierror(socket.EAI_AGAIN, str(error)))
         return await asyncio.wrap_future(lookup)
 
-    async def create_connection(  # type: ignore[override] # one signature for all overloads
+    async def create_connection[P: asyncio.BaseProtocol](  # type: ignore[override] # one signature for all overloads
         self,
         protocol_factory: Callable[[], P],
         host: str | None = None,

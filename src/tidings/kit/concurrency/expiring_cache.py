@@ -2,13 +2,9 @@
 
 from collections.abc import Callable
 from threading import Timer
-from typing import TypeVar
-
-Key = TypeVar("Key", str, bytes)
-Value = TypeVar("Value")
 
 
-class ExpiringCache(dict[Key, Value]):
+class ExpiringCache[Key: (str, bytes), Value](dict[Key, Value]):
     """The results of `compute`: `cache[key]` calls it if the key is missing. Any thread may use the cache.
 
     It forgets everything after at most `seconds`, even if it is not used again, and whenever its keys would

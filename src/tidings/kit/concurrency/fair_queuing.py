@@ -8,7 +8,7 @@ from contextvars import ContextVar
 from itertools import cycle
 from operator import attrgetter
 from time import monotonic
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 from urllib.parse import quote
 
 TIME_SLICE = 0.002
@@ -19,8 +19,6 @@ URGENT = -1
 AGING_INTERVAL = 8
 """One in this many picks ignores the ranks. So no class starves, nor does urgent work that waits for it."""
 TRAFFIC_CLASS_HEADER = "Tidings-Flow"
-
-T = TypeVar("T")
 
 
 class TrafficClass(NamedTuple):
@@ -34,7 +32,7 @@ class TrafficClass(NamedTuple):
         return {TRAFFIC_CLASS_HEADER: f"{self.rank} {quote(self.source)}"} if self.source else {}
 
     @classmethod
-    def of_caller(cls, owner: str, header: str) -> "TrafficClass":
+    def of_caller(cls, owner: str, header: str) -> TrafficClass:
         """The traffic class in a request's `Tidings-Flow` header, or otherwise the caller's default one."""
         named = re.fullmatch(r"(-?[0-9]) (.+)", header)
         return cls(int(named[1]), f"{owner} for {named[2]}") if named else cls(source=owner)
@@ -44,7 +42,7 @@ current_traffic_class: ContextVar[TrafficClass] = ContextVar("current_traffic_cl
 """The traffic class that the current task works for."""
 
 
-class FairQueue(Generic[T]):
+class FairQueue[T]:
     """A FIFO queue for each traffic class. The queues are served by priority, then round robin."""
 
     def __init__(self) -> None:
@@ -122,7 +120,9 @@ class FairSemaphore:
         self.release()
 
 
-async def time_sliced(items: AsyncIterator[T], check: Callable[[], None] = lambda: None) -> AsyncIterator[T]:
+async def time_sliced[T](
+    items: AsyncIterator[T], check: Callable[[], None] = lambda: None
+) -> AsyncIterator[T]:
     """Yield the items. After each `TIME_SLICE` of work on them, let other tasks run, and call `check`."""
     until = monotonic() + TIME_SLICE
     async for item in items:

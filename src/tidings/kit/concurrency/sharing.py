@@ -5,9 +5,7 @@ from collections.abc import AsyncIterator, Callable, Hashable, Iterator
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 @dataclass
@@ -34,7 +32,9 @@ def sharing() -> Iterator[None]:
 
 
 @asynccontextmanager
-async def shared(key: Hashable, open_new: Callable[[], AbstractAsyncContextManager[T]]) -> AsyncIterator[T]:
+async def shared[T](
+    key: Hashable, open_new: Callable[[], AbstractAsyncContextManager[T]]
+) -> AsyncIterator[T]:
     """Use the resource that is open under `key`, or open it. Its last user closes it.
 
     Outside of `sharing`, each block has its own.

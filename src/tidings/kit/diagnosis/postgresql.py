@@ -105,7 +105,7 @@ def dead_messages_check(broker_url: str) -> DiagnosticCheck:
         try:
             async with connected_in_turn(broker_url) as connection:
                 holder = await connection.fetchval(_KEEPS_DEAD_MESSAGES)
-        except (OSError, ValueError, asyncpg.PostgresError):
+        except OSError, ValueError, asyncpg.PostgresError:
             return []  # the check of the connection reports this
         message = f"Sending is slower, because an old transaction ({holder}) keeps deleted messages"
         remedy = "If it is a backup, wait for its end. Otherwise end it with `pg_terminate_backend`"
@@ -125,7 +125,7 @@ def broker_pooler_check(broker_url: str) -> DiagnosticCheck:
                 status = await connection.execute(
                     f"select where pg_backend_pid() = {connection.get_server_pid():d}"
                 )
-        except (OSError, ValueError, asyncpg.PostgresError):
+        except OSError, ValueError, asyncpg.PostgresError:
             return []  # the check of the connection reports this
         variable = name_variable("TIDINGS_BROKER_URL")
         message = f"{variable} leads to a pooler. In transaction mode, notifications get stuck"

@@ -5,11 +5,9 @@ import re
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping, Sequence
 from datetime import datetime
 from io import StringIO
-from typing import Final, TypeVar
+from typing import Final
 
 from tidings.kit.formats.datetimes import format_time
-
-T = TypeVar("T")
 
 FORMULA_SIGNS: Final = tuple("=+-@\t\r\n\0＝＋－＠")  # noqa: RUF001 - the wide forms are meant
 """Text that begins with one of these is a formula (https://owasp.org/www-community/attacks/CSV_Injection)."""
@@ -62,7 +60,9 @@ def table_text(rows: Sequence[Sequence[object]], separator: str = ",") -> str:
     return BYTE_ORDER_MARK + _format_csv_rows(cells, separator)
 
 
-async def as_csv(rows: AsyncIterator[T], columns: Mapping[str, Callable[[T], object]]) -> AsyncIterator[str]:
+async def as_csv[T](
+    rows: AsyncIterator[T], columns: Mapping[str, Callable[[T], object]]
+) -> AsyncIterator[str]:
     """The text of a file in parts, as the rows arrive. `columns` maps each heading to its value.
 
     The first row is read now, so that a rejected request is noticed before anything is written.
@@ -70,9 +70,9 @@ async def as_csv(rows: AsyncIterator[T], columns: Mapping[str, Callable[[T], obj
     return _stream_csv([row async for row in take_rows(rows, 1)], rows, columns)
 
 
-async def _stream_csv(
+async def _stream_csv[T](
     first: list[T], rows: AsyncIterator[T], columns: Mapping[str, Callable[[T], object]]
-) -> AsyncGenerator[str, None]:
+) -> AsyncGenerator[str]:
     yield BYTE_ORDER_MARK + _format_csv_rows([list(columns)])
     batch = first
     while batch:
@@ -80,7 +80,7 @@ async def _stream_csv(
         batch = [row async for row in take_rows(rows, ROWS_AT_ONCE)]
 
 
-async def take_rows(rows: AsyncIterator[T], most: int) -> AsyncGenerator[T, None]:
+async def take_rows[T](rows: AsyncIterator[T], most: int) -> AsyncGenerator[T]:
     """Yield the next rows of an iterator, up to the number `most`."""
     for _ in range(most):
         try:

@@ -3,11 +3,9 @@
 import asyncio
 from collections.abc import Awaitable
 from contextvars import ContextVar
-from typing import TypeVar
 
 from tidings.kit.errors import TooSlow
 
-T = TypeVar("T")
 connection_end: ContextVar[asyncio.Future[None] | None] = ContextVar("connection_end", default=None)
 """Is done when the connection of the current request is closed. TCP shows a half-close in the same way."""
 
@@ -18,7 +16,7 @@ def check_caller() -> None:
         raise TooSlow("The caller has closed the connection")
 
 
-async def until_caller_leaves(work: Awaitable[T]) -> T:
+async def until_caller_leaves[T](work: Awaitable[T]) -> T:
     """Await work that is safe to cancel. Raises `TooSlow` if the caller leaves first."""
     task = asyncio.ensure_future(work)
     try:

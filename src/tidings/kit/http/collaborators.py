@@ -6,7 +6,7 @@ The applications of a process share their routes. The collaborators are in the s
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cache
 from types import UnionType
-from typing import Any, TypeVar, get_args, get_origin
+from typing import Any, get_args, get_origin
 
 from litestar import Litestar, Request
 from litestar.di import Dependency, Provide
@@ -15,10 +15,8 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.routes import HTTPRoute
 from litestar.types import Scope
 
-Collaborator = TypeVar("Collaborator")
 
-
-def collaborator(scope: Scope, kind: type[Collaborator]) -> Collaborator:
+def collaborator[Collaborator](scope: Scope, kind: type[Collaborator]) -> Collaborator:
     """Look up an injected object by type, for guards, hooks and middleware, which have no dependencies."""
     found: Collaborator = Litestar.from_scope(scope).state["collaborators"][kind]
     return found

@@ -44,9 +44,7 @@ class FastPathResponse(NamedTuple):
 class FastPathRequest:
     """An HTTP request that may bypass the web framework. Either the fast path or the application responds."""
 
-    def __init__(
-        self, connection: "FastPathConnection", cycle: RequestResponseCycle, app: Application
-    ) -> None:
+    def __init__(self, connection: FastPathConnection, cycle: RequestResponseCycle, app: Application) -> None:
         self.scope = cast("HTTPScope", cycle.scope)
         self.log_ids: dict[str, Any] = {}
         """Added to the log lines about this request."""

@@ -83,7 +83,7 @@ async def _ask_for_id(guard: InstallationGuard, url: str) -> bool:
             session.get(f"{url.rstrip('/')}/health/live", raise_for_status=True) as response,
         ):
             guard.installation_id = response.headers.get(ID_HEADER)
-    except (aiohttp.ClientError, TimeoutError):
+    except aiohttp.ClientError, TimeoutError:
         return False
     guard.expects_id = guard.installation_id is not None
     return True

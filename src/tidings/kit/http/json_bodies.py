@@ -7,7 +7,7 @@ meanwhile. Python reads each of them in less than a microsecond.
 import asyncio
 from functools import lru_cache
 from math import isinf
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from litestar import Request
@@ -34,7 +34,6 @@ _PIECE = 64 * 1024
 _MANY = 100
 _FORM = bytes.maketrans(b"123456789E", b"000000000e")
 
-T = TypeVar("T")
 
 _decode = msgspec.json.Decoder().decode
 
@@ -76,7 +75,7 @@ def _chunks_with_commas(body: bytes) -> bytes:
     return b"".join(piece for piece in pieces if b"," in piece)
 
 
-def read_as(kind: type[T], fields: object, *, subject: str = "request") -> T:
+def read_as[T](kind: type[T], fields: object, *, subject: str = "request") -> T:
     """Convert decoded JSON to a `kind`, as the framework does with bodies. `subject` names it in the error.
 
     Raises:

@@ -2,14 +2,12 @@
 
 from collections.abc import Callable, Sequence
 from operator import attrgetter
-from typing import Annotated, TypeVar
+from typing import Annotated
 from uuid import UUID
 
 from litestar.params import QueryParameter
 
 from tidings.kit.errors import Malformed
-
-Item = TypeVar("Item")
 
 Cursor = Annotated[str | None, QueryParameter(description="The `next_cursor` of the previous page")]
 PageSize = Annotated[int, QueryParameter(ge=1, le=200, description="Maximum number of results")]
@@ -23,7 +21,7 @@ def position_of(cursor: str | None) -> UUID | None:
         raise bad_cursor() from error
 
 
-def page_of(
+def page_of[Item](
     found: Sequence[Item], limit: int, cursor_of: Callable[[Item], object] = attrgetter("id")
 ) -> tuple[list[Item], str | None]:
     """A page of at most `limit` items, and the cursor of the next one.

@@ -10,7 +10,7 @@ where relname = 'installation' and nspname = any($1::text[])
 """
 
 
-async def renew_installation_ids(connection: "asyncpg.Connection[asyncpg.Record]") -> None:
+async def renew_installation_ids(connection: asyncpg.Connection[asyncpg.Record]) -> None:
     """Make a restored database a new installation, which the original's Redis and broker do not serve.
 
     It needs an administrator's connection. A backup of release 1.0 lacks some ids, and gets new ones with its

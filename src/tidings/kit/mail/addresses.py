@@ -125,7 +125,7 @@ class NamedAddress:
         escaped = self.name.replace("\\", "\\\\").replace('"', '\\"')
         return f'"{escaped}" <{self.address}>'
 
-    def used_by(self, name: str, *, via: bool) -> "NamedAddress":
+    def used_by(self, name: str, *, via: bool) -> NamedAddress:
         """Return this address with the display name `name`.
 
         With `via`, the original name or else the domain follows, as in "Ada via Shop".

@@ -18,7 +18,7 @@ def codec_for(charset: str) -> str | None:
     name = aliases.get(name) or aliases.get(name.replace(".", "_"), name)
     try:
         return name if name in _CODECS and " ".encode(name) else None
-    except (LookupError, UnicodeError):  # codecs such as `hex`, or those of another operating system
+    except LookupError, UnicodeError:  # codecs such as `hex`, or those of another operating system
         return None
 
 

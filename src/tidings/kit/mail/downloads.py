@@ -21,7 +21,7 @@ class FailedDownload:
     is_temporary: bool = False
 
     @classmethod
-    def of_forbidden(cls, error: ForbiddenAddress) -> "FailedDownload":
+    def of_forbidden(cls, error: ForbiddenAddress) -> FailedDownload:
         return cls(f"{error}. {_EXEMPTION}")
 
 

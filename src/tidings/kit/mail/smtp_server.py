@@ -68,7 +68,7 @@ class BoundedSmtp(SMTP):
                 self.rejected()
                 await self.push("421 4.3.2 Too many connections, try again later")
             await super()._handle_client()
-        except (asyncio.IncompleteReadError, ConnectionError):  # also in a PROXY header, or a reply
+        except asyncio.IncompleteReadError, ConnectionError:  # also in a PROXY header, or a reply
             self.close()
 
     def _timeout_cb(self) -> None:
@@ -80,7 +80,7 @@ class BoundedSmtp(SMTP):
         """Parse an SMTP command's address and parameters. Both are empty if the syntax is invalid."""
         try:
             return super()._getaddr(arg)
-        except (IndexError, AttributeError, ValueError, RecursionError):  # Python's parser, as for `<`
+        except IndexError, AttributeError, ValueError, RecursionError:  # Python's parser, as for `<`
             return "", ""
 
     def hang_up(self) -> NoReturn:

@@ -7,7 +7,7 @@ from contextlib import suppress
 from functools import partial
 from importlib.resources import files
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 from urllib.parse import urlsplit
 
 import asyncpg
@@ -90,7 +90,6 @@ select setval(oid, pg_sequence_last_value(oid)) from pg_class
 where relkind = 'S' and relnamespace = to_regnamespace(current_schema) and xmin = pg_current_xact_id()::xid
 """
 
-T = TypeVar("T")
 log = structlog.get_logger(__name__)
 
 
@@ -113,7 +112,7 @@ class Migrator(NamedTuple):
     direct_url: str | None = None
     min_timeout: float = CONNECT_TIMEOUT
 
-    async def run(self, work: Callable[[str], Awaitable[T]]) -> T:
+    async def run[T](self, work: Callable[[str], Awaitable[T]]) -> T:
         """Call `work` with the database URL that bypasses any pooler, and retry while PostgreSQL is down."""
         url, setting = (self.direct_url, DIRECT_URL_SETTING) if self.direct_url else (self.url, URL_SETTING)
         return await retry_until_available(partial(work, url), url, self.schema, setting)
@@ -135,7 +134,7 @@ class Migrator(NamedTuple):
             await asyncio.sleep(PAUSE)
 
 
-async def retry_until_available(
+async def retry_until_available[T](
     work: Callable[[], Awaitable[T]], url: str, schema: str, setting: str = URL_SETTING
 ) -> T:
     """Do `work` as soon as PostgreSQL at `url` responds, without a time limit. `setting` names the URL.

@@ -108,10 +108,10 @@ class Pool:
         try:
             async with asyncio.timeout(_CLOSE_SECONDS):
                 await self._pool.close()
-        except (OSError, asyncpg.PostgresError, asyncpg.InterfaceError, asyncpg.InternalClientError):
+        except OSError, asyncpg.PostgresError, asyncpg.InterfaceError, asyncpg.InternalClientError:
             self._pool.terminate()
 
-    async def _acquire(self, holder: SlotHolder, wait: float) -> "PoolConnectionProxy[asyncpg.Record]":
+    async def _acquire(self, holder: SlotHolder, wait: float) -> PoolConnectionProxy[asyncpg.Record]:
         """Take a slot and its connection. asyncpg only opens a new connection if none is idle."""
         deadline = monotonic() + wait
         while True:

@@ -54,7 +54,7 @@ class DatabaseReader:
                 changed += int(status.rpartition(" ")[2])
         return changed
 
-    async def is_same_database(self, other: "DatabaseReader") -> bool:
+    async def is_same_database(self, other: DatabaseReader) -> bool:
         """Whether both read the same database, by whatever address. Only then do they share their locks."""
         key = secrets.randbits(63)
         async with self._open_cursor(f"select pg_advisory_xact_lock({key})::text") as cursor:
@@ -64,7 +64,7 @@ class DatabaseReader:
         return not is_free
 
     @asynccontextmanager
-    async def _open_cursor(self, query: str) -> AsyncIterator["asyncpg.cursor.Cursor[asyncpg.Record]"]:
+    async def _open_cursor(self, query: str) -> AsyncIterator[asyncpg.cursor.Cursor[asyncpg.Record]]:
         """A cursor for a block. Errors of the block itself are not taken for errors of this database."""
         with _as_unreadable():
             transaction = self._connection.transaction(readonly=True)
@@ -99,7 +99,7 @@ async def open_reader(url: str) -> AsyncIterator[DatabaseReader]:
         connection.terminate()  # A server that hangs would never confirm the end.
 
 
-async def _read_page(cursor: "asyncpg.cursor.Cursor[asyncpg.Record]") -> list[Any]:
+async def _read_page(cursor: asyncpg.cursor.Cursor[asyncpg.Record]) -> list[Any]:
     with _as_unreadable():
         return [msgspec.Raw(text) for (text,) in await cursor.fetch(PAGE)]
 

@@ -180,8 +180,8 @@ async def _follow_primary(
     """Keep asking the Sentinels at `servers` for the primary `name`, while the block runs."""
     sentinels = [Redis.from_pool(pool(host=host, port=port)) for host, port in servers]
     async with AsyncExitStack() as stack:
-        for sentinel in sentinels:
-            stack.push_async_callback(_close_client, sentinel)
+        for client in sentinels:
+            stack.push_async_callback(_close_client, client)
         primary = PrimaryTracker(url, name, sentinels)
         await stack.enter_async_context(background(primary.follow()))
         yield primary

@@ -33,7 +33,7 @@ class Connections:
         """Each with the time of its last use, the oldest first."""
         self._busy: dict[Connection, SlotHolder] = {}
 
-    async def take(self, pool: "ServicePool") -> Connection:
+    async def take(self, pool: ServicePool) -> Connection:
         """Take an open connection for a service, and wait for at most the `timeout` of its `pool`."""
         holder = (current_traffic_class.get(), False)
         deadline = monotonic() + cast("float", pool.timeout)

@@ -2,17 +2,15 @@
 
 from contextlib import suppress
 from time import time
-from typing import Generic, TypeVar, cast
+from typing import cast
 
 import msgspec
 from redis.asyncio import Redis
 
 _FORGOTTEN_SECONDS = 3600.0
 
-R = TypeVar("R", bound=msgspec.Struct)
 
-
-class ReportExchange(Generic[R]):
+class ReportExchange[R: msgspec.Struct]:
     """Shares status reports of one `kind` between processes through Redis, whose errors it raises.
 
     A report is valid for `seconds` after it was written, so that a killed process is soon forgotten.

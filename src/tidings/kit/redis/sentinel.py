@@ -21,7 +21,7 @@ class PrimaryTracker:
     on the new primary, while the check of its frequency cap still fails on the old one.
     """
 
-    _following: ClassVar[set["PrimaryTracker"]] = set()
+    _following: ClassVar[set[PrimaryTracker]] = set()
 
     def __init__(self, url: str, name: str, sentinels: Sequence[Redis]) -> None:
         self.url = url

@@ -4,7 +4,7 @@ import asyncio
 import re
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from redis.asyncio import Connection, Redis, SSLConnection
 from redis.asyncio.retry import Retry
@@ -21,7 +21,6 @@ from redis.exceptions import (
 from tidings.kit.settings import SettingsError, name_variable
 from tidings.kit.telemetry.failures import CallKind
 
-T = TypeVar("T")
 Address = tuple[str, int]
 
 UNREACHABLE = (RedisError, OSError, TimeoutError)
@@ -72,7 +71,7 @@ class FailoverRetry(Retry):
     def __init__(self) -> None:
         super().__init__(NoBackoff(), retries=0)
 
-    async def call_with_retry(
+    async def call_with_retry[T](
         self,
         do: Callable[[], Awaitable[T]],
         fail: Callable[..., Any],

@@ -39,7 +39,7 @@ def _find_parameter_fault(scheme: str, parts: SplitResult) -> str | None:
             options: dict[str, Any] = dict(parse_url(f"{scheme}://?{parameter}"))
             if name and name not in _POOL_PARAMETERS:
                 options.pop("connection_class", Connection)(**options)
-        except (TypeError, ValueError, RedisError):
+        except TypeError, ValueError, RedisError:
             remedy = "Write none or required, with rediss://" if name == "ssl_cert_reqs" else "Remove it"
             unusable = f"the parameter {name} or its value is not supported. {remedy}"
             if "password=" in parts.query or not parts.hostname:  # the name may be a part of a password

@@ -5,7 +5,7 @@ from base64 import urlsafe_b64encode
 from collections.abc import Awaitable, Callable, Mapping
 from datetime import UTC, datetime
 from time import monotonic
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import jwt
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
@@ -27,11 +27,10 @@ RETRY_SECONDS = 10.0
 
 REQUIRED = ["iss", "aud", "sub", "iat", "exp", "jti", "scope"]
 
-K = TypeVar("K")
 Claims = Mapping[str, Any]
 
 
-class KeyRing(Generic[K]):
+class KeyRing[K]:
     """Public keys by id, cached for 5 minutes. An unknown id causes a new fetch.
 
     If the keys cannot be fetched, the known ones remain valid. Callers share each fetch, and continue as soon

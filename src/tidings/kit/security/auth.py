@@ -215,7 +215,7 @@ def is_access_token(credential: str) -> bool:
     try:
         decoded = decode_base64url(header)
         return msgspec.json.decode(decoded, type=_TokenHeader).typ == ACCESS_TOKEN
-    except (ValueError, msgspec.DecodeError):
+    except ValueError, msgspec.DecodeError:
         return False
 
 

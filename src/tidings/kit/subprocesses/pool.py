@@ -8,12 +8,9 @@ import signal
 import sys
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from tidings.kit.subprocesses.limits import HEAD, ProcessLimits
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 _PASSED_VARIABLES = re.compile(r"PYTHON[A-Z]+|HOME|PATH|LD_LIBRARY_PATH|LANG|LANGUAGE|LC_[A-Z]+|TZ|TZDIR")
 """Python finds its packages, its locale and its time zone by these. Any other variable may be a secret."""
@@ -33,7 +30,7 @@ class ProcessPool:
         self._all: set[asyncio.subprocess.Process] = set()
         self._calls: set[asyncio.Task[Any]] = set()
 
-    async def run(self, function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
+    async def run[**P, T](self, function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Call a function that is importable by its name. The function and its arguments are pickled.
 
         Raises:
@@ -66,7 +63,7 @@ class ProcessPool:
             try:
                 response = await _send_request(process, request)
             # it was killed from outside, perhaps while idle
-            except (ConnectionError, asyncio.IncompleteReadError):
+            except ConnectionError, asyncio.IncompleteReadError:
                 self._all.discard(process)
                 process = await self._start_process()
                 response = await _send_request(process, request)

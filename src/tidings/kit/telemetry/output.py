@@ -3,10 +3,10 @@
 import io
 import os
 import sys
+from collections.abc import Buffer
 from typing import TextIO
 
 from prometheus_client import Counter
-from typing_extensions import Buffer
 
 _lost = Counter(
     "tidings_log_lines_lost_total", "Log lines that could not be written, on a full disk for example"

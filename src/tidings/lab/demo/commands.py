@@ -5,7 +5,7 @@ import signal
 import sys
 from collections.abc import Coroutine, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 import msgspec
@@ -15,8 +15,6 @@ from tidings.cli.options import home_option
 from tidings.cli.ready_file import read_ready
 from tidings.lab.demo.app import play, remove
 from tidings.lab.demo.narrator import StoryLink
-
-T = TypeVar("T")
 
 
 @click.command()
@@ -57,7 +55,7 @@ def demo(*, no_pause: bool, readers: int, record: Path | None, removes: bool, ho
         record.write_bytes(msgspec.json.format(msgspec.json.encode(seen)))
 
 
-def _run_until_stopped(work: Coroutine[Any, Any, T]) -> T:
+def _run_until_stopped[T](work: Coroutine[Any, Any, T]) -> T:
     """Run `work` and return its result. If the terminal is closed, `work` can still clean up."""
 
     async def run() -> T:

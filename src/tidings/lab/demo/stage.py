@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from uuid import UUID
 
 from tidings.cli.errors import CannotContinue
@@ -24,7 +24,6 @@ TIMEOUT: Final = 600.0
 """Maximum seconds that a scene waits for a result."""
 FIRST_PAUSE, LONGEST_PAUSE = 0.02, 0.5
 UNSETTLED: Final = [status for status in Status if not status.settled]
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,7 +95,7 @@ class StoryStage:
         )
 
 
-async def until(look: Callable[[], Awaitable[T | None]], what: str) -> T:
+async def until[T](look: Callable[[], Awaitable[T | None]], what: str) -> T:
     """Call `look` until it returns something, and return that.
 
     Raises:

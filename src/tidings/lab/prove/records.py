@@ -5,7 +5,6 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from time import monotonic
-from typing import TypeVar
 from uuid import UUID
 
 from tidings.cli.errors import CannotContinue
@@ -21,7 +20,6 @@ STALL_SECONDS_ELSEWHERE = 240.0
 """The same for an existing RabbitMQ. After a crash, it may move waiting messages only 3 minutes later."""
 AT_ONCE = 16
 
-Item = TypeVar("Item")
 
 _OPEN = [status for status in Status if not status.settled]
 
@@ -73,7 +71,7 @@ async def read_all(tidings: Tidings) -> dict[UUID, Notification]:
     return found
 
 
-async def _retry_read(read: Callable[[], Awaitable[Item]]) -> Item:
+async def _retry_read[Item](read: Callable[[], Awaitable[Item]]) -> Item:
     """Retry for longer than the client does, so that a busy moment does not cost the result of a run."""
     deadline = monotonic() + STALL_SECONDS
     while True:
@@ -85,7 +83,7 @@ async def _retry_read(read: Callable[[], Awaitable[Item]]) -> Item:
         await asyncio.sleep(POLL_SECONDS)
 
 
-async def for_each(items: Iterable[Item], call: Callable[[Item], Awaitable[None]]) -> None:
+async def for_each[Item](items: Iterable[Item], call: Callable[[Item], Awaitable[None]]) -> None:
     """Call the API for each item, with `AT_ONCE` calls at the same time."""
     left = iter(items)
 

@@ -4,15 +4,13 @@ import asyncio
 from collections.abc import Callable, Coroutine, Iterable
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import psutil
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.home import last_lines
 from tidings.kit.concurrency.background import stop_supervised
-
-T = TypeVar("T")
 
 MAX_CLEAN_UP_SECONDS = 60
 """How long the clean-up after a stall may take before it is cancelled."""
@@ -42,7 +40,7 @@ class Watchdog:
         """Begin a step that always ends: a limited number of calls to the API, each with a time limit."""
         self.watch(lambda: None)
 
-    async def run(self, proof: Coroutine[Any, Any, T]) -> T:
+    async def run[T](self, proof: Coroutine[Any, Any, T]) -> T:
         """The result of the proof.
 
         Raises:

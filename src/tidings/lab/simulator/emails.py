@@ -153,7 +153,7 @@ def decoded(text: str) -> str:
     """The text of encoded words (RFC 2047)."""
     try:
         return str(make_header(decode_header(text)))
-    except (HeaderParseError, LookupError, ValueError):
+    except HeaderParseError, LookupError, ValueError:
         return text
 
 
@@ -183,7 +183,7 @@ def _read_attachments(message: Message) -> Iterator[ReceivedFile]:
 def _read_filename(part: Message) -> str | None:
     try:
         name = part.get_filename()
-    except (LookupError, TypeError, ValueError):
+    except LookupError, TypeError, ValueError:
         return None
     return None if name is None else _decode_header_value(name)
 

@@ -5,7 +5,7 @@ from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Sequence
 from email.parser import BytesHeaderParser
 from time import monotonic
-from typing import Annotated, Any, Literal, TypeVar
+from typing import Annotated, Any, Literal
 
 import msgspec
 from msgspec import Meta
@@ -133,9 +133,6 @@ class SmsFault(ApiFault, frozen=True, kw_only=True):
             raise ValueError("`lost` and `reports` exclude each other, because a lost message has no reports")
 
 
-F = TypeVar("F", bound=BaseFault)
-
-
 class Faults:
     """The active faults. Each time, only the first matching fault that occurs has an effect."""
 
@@ -167,7 +164,7 @@ class Faults:
         """Every active fault, including used-up ones, and how often it has occurred."""
         return [(fault, self._fired[name]) for name, fault in self._faults.items()]
 
-    def strike(
+    def strike[F: BaseFault](
         self,
         kind: type[F],
         subjects: Sequence[str],

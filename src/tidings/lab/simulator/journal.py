@@ -3,18 +3,17 @@
 import asyncio
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import Annotated, Any, Generic, TypeVar
+from typing import Annotated, Any
 
 import msgspec
 from litestar.params import QueryParameter
 
-T = TypeVar("T")
 Limit = Annotated[int, QueryParameter(ge=1, le=1000, description="How many at most")]
 Cursor = Annotated[int | None, QueryParameter(ge=1, description="`next_cursor` of the page before")]
 """The query parameters of a page of entries."""
 
 
-class JournalPage(msgspec.Struct, Generic[T], frozen=True):
+class JournalPage[T](msgspec.Struct, frozen=True):
     """Entries with their ids, newest first. On every page, `total` counts all matching entries."""
 
     entries: list[tuple[int, T]]
@@ -28,7 +27,7 @@ class JournalPage(msgspec.Struct, Generic[T], frozen=True):
         return {"total": self.total, "dropped": self.dropped, "next_cursor": self.next_cursor}
 
 
-class Journal(Generic[T]):
+class Journal[T]:
     """Keeps at most `max_entries` entries with at most `max_bytes` bytes, measured by `size`.
 
     Ids count up from 1 and are never reused, not even after `clear`. An entry larger than `max_bytes` is kept

@@ -161,7 +161,7 @@ class Engine:
             raise EngineError(str(error), kind="BadValue", refused=error.value) from error
         except TemplateError as error:
             raise _to_engine_error(error) from error
-        except (WrappedValuesNeeded, KeyboardInterrupt, SystemExit, MemoryError, RecursionError):
+        except WrappedValuesNeeded, KeyboardInterrupt, SystemExit, MemoryError, RecursionError:
             raise
         except BaseException as error:  # raised by a method of a value, or by a panic in the engine
             raise EngineError(f"a value is not valid: {error}", kind="BadValue") from error

@@ -48,7 +48,7 @@ class Call:
     """A call of a Handlebars helper. Each argument is a word or another call."""
 
     name: str
-    arguments: "tuple[str | Call, ...]"
+    arguments: tuple[str | Call, ...]
 
 
 Value = str | Call

@@ -37,7 +37,7 @@ class ValuePath:
     attribute: str | None = None
     escapes_fields: bool = False
 
-    def child(self, *steps: str) -> "ValuePath":
+    def child(self, *steps: str) -> ValuePath:
         """The path to a value below this one."""
         return ValuePath((*self.steps, *steps), self.sure) if steps else replace(self, counts=False)
 
@@ -86,7 +86,7 @@ class NameScope:
     """The scope in which Handlebars names are looked up. Without a `context`, it contains all variables."""
 
     context: ValuePath | None = None
-    parent: "NameScope | None" = None
+    parent: NameScope | None = None
     named: dict[str, ValuePath] = field(default_factory=dict)
     key: str | None = None
     in_loop: bool = False
@@ -118,7 +118,7 @@ class NameScope:
         found = scope.context.child(*steps) if scope.context else _variable_path(path, steps, scope, line)
         return replace(found, escapes_fields=self.prints_html)
 
-    def _starting_scope(self, path: str) -> "tuple[NameScope, str]":
+    def _starting_scope(self, path: str) -> tuple[NameScope, str]:
         """The scope in which a path begins, and the rest of the path."""
         scope = self
         rest = path

@@ -64,7 +64,7 @@ class _SchemaNode:
         named = [kind for one in self._schemas for name, kind in kinds.items() if name in one.get("type", ())]
         return {int if kind is float else kind for kind in (*values, *named)} & {str, int}
 
-    def _child_node(self, key: str | int) -> "_SchemaNode":
+    def _child_node(self, key: str | int) -> _SchemaNode:
         """The schema node for a field or list index of this value."""
         known = key if key in self._named else None
         if known not in self._inner:

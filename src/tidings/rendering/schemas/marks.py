@@ -2,15 +2,13 @@
 
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from tidings.contracts.secrets import value_at
 from tidings.rendering.syntax.expressions import ITEM, VALUE, Path
 
 MAX_PARTS: Final = 10_000
 """How many parts of a schema are read, because a few references can stand for very many."""
-
-_Kind = TypeVar("_Kind")
 
 
 def write_only_marks(schema: Mapping[str, Any] | None) -> dict[Path, bool]:
@@ -84,7 +82,7 @@ def _inner_schemas(part: Mapping[str, Any]) -> Iterator[tuple[Path, Any]]:
             yield (), inner
 
 
-def _read_keyword(part: Mapping[str, Any], word: str, kind: type[_Kind]) -> _Kind:
+def _read_keyword[Kind](part: Mapping[str, Any], word: str, kind: type[Kind]) -> Kind:
     """The value of a keyword, or an empty one if it is missing or of another kind."""
     value = part.get(word)
     return value if isinstance(value, kind) else kind()

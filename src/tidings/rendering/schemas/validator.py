@@ -49,7 +49,7 @@ def check_schema(schema: Mapping[str, Any], *, seconds: float = CPU_TIMEOUT) -> 
         taken = process_time() - began
     except jsonschema_rs.ValidationError as error:
         return [_schema_fault(_explain_schema_error(error.message), *error.instance_path)]
-    except (RecursionError, ValueError):
+    except RecursionError, ValueError:
         return [_schema_fault("the schema is nested too deeply")]
     return [_schema_fault(message) for message in _exceeded_limits(cost, slow=taken > seconds)]
 

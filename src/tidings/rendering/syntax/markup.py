@@ -54,7 +54,7 @@ class Piece:
     head_begin: int = 0
     text: str = ""
 
-    def attributes(self) -> Iterator["Attribute"]:
+    def attributes(self) -> Iterator[Attribute]:
         """The attributes. Template tags between them count as attributes without a name."""
         for found in _ATTRIBUTE.finditer(self.head):
             begin, end = (self.head_begin + position for position in found.span())

@@ -36,7 +36,7 @@ class ExpansionError(ValueError):
 @dataclass(frozen=True, slots=True)
 class _Block:
     name: str
-    inside: "list[_Node]" = field(default_factory=list)
+    inside: list[_Node] = field(default_factory=list)
 
 
 _Node = str | _Block

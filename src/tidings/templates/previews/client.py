@@ -26,7 +26,7 @@ class TestEmails(HttpClient):
         try:
             async with asyncio.timeout(SENDER_SECONDS):
                 answer = await self._http.call("GET", "/sender-variable", params=params)
-        except (RemoteProblem, RemoteUnavailable, TimeoutError):
+        except RemoteProblem, RemoteUnavailable, TimeoutError:
             return None
         # Workers replace a null that a template prints, but previews do not.
         return {name: value or "" for name, value in answer.read(dict[str, str | None]).items()}

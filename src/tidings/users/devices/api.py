@@ -112,7 +112,7 @@ async def remove_token(
         raise NotFound(NO_SUCH_DEVICE, code="unknown_token")
     try:
         owner = await store.id_of(user_id)
-    except (NotFound, Gone):
+    except NotFound, Gone:
         if uuid_of(user_id) is None:
             raise
         owner = None  # a worker may report a device after its user was erased

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 from uuid import UUID
 
 import msgspec
@@ -59,11 +59,8 @@ class ReadRow(Protocol):
         """The fields of the summary that count this line."""
 
 
-Row = TypeVar("Row", bound=ReadRow)
-
-
 @dataclass(frozen=True, slots=True)
-class Stored(Generic[Row]):
+class Stored[Row: ReadRow]:
     """The numbers of items that a batch created and updated, and the adjustments that it made.
 
     `rejected` contains the rows that were read without errors, but now have some, by their lines.
@@ -104,11 +101,11 @@ def note(kind: Adjustment, line: int, message: str, path: str = "$") -> ImportFa
     return ImportFault(line=line, field=path, message=message, kind=kind)
 
 
-Store = Callable[[Sequence[Row], UUID], Awaitable[Stored[Row]]]
+type Store[Row: ReadRow] = Callable[[Sequence[Row], UUID], Awaitable[Stored[Row]]]
 """Stores rows, all or none, under the id of their import."""
 
 
-async def import_rows(
+async def import_rows[Row: ReadRow](
     rows: AsyncIterator[Row | None], store: Store[Row], report: Report, *, dry_run: bool
 ) -> AsyncIterator[ImportEvent]:
     """Store rows, and report after each batch its errors and the progress. None only asks for the progress.
@@ -179,7 +176,9 @@ def _report_findings(report: Report, *, dry_run: bool) -> Iterator[ImportEvent]:
         yield ImportEvent(columns=columns)
 
 
-def _report_batch(batch: Sequence[Row], stored: Stored[Row], report: Report) -> Iterator[ImportEvent]:
+def _report_batch[Row: ReadRow](
+    batch: Sequence[Row], stored: Stored[Row], report: Report
+) -> Iterator[ImportEvent]:
     for one in (*stored.notes, *(one for row in batch for one in row.notes)):
         report.adjust(one)
     while report.warnings:
@@ -193,7 +192,7 @@ def _report_batch(batch: Sequence[Row], stored: Stored[Row], report: Report) -> 
             yield from (ImportEvent(rejected=cells) for cells in report.rejected.release(row.line, reasons))
 
 
-async def _split_into_batches(
+async def _split_into_batches[Row: ReadRow](
     rows: AsyncIterator[Row | None], most: int
 ) -> AsyncIterator[tuple[list[Row] | None, Unreadable | None]]:
     """Split the rows into batches. If reading has failed, the error comes with the last one."""

@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import asynccontextmanager
 from io import TextIOWrapper
 from tempfile import SpooledTemporaryFile
-from typing import IO, NamedTuple, TypeVar
+from typing import IO, NamedTuple
 
 from tidings.contracts.users.imports import ImportFault, ImportProblem
 from tidings.kit.concurrency.fair_queuing import time_sliced
@@ -27,7 +27,6 @@ UNCALCULATED = "#UNCALCULATED!"
 """The text of a cell whose formula has no result in the .xlsx file."""
 
 Chunks = AsyncIterator[bytes]
-T = TypeVar("T")
 
 _WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 """The first bytes of .xlsx and .ods files, and of .xls files."""
@@ -161,7 +160,7 @@ class TextFile:
             raise UnreadableImport(line.number, advise(message, _GIVE_ENCODING)) from error
 
 
-def take_turns(items: Iterator[T]) -> AsyncIterator[T]:
+def take_turns[T](items: Iterator[T]) -> AsyncIterator[T]:
     """The items, with pauses in which other requests run. The reading ends if the caller has gone."""
 
     async def iterate() -> AsyncIterator[T]:

@@ -41,7 +41,7 @@ def listed_in(cell: str) -> list[str] | None:
         return None
     try:
         items = msgspec.json.decode(cell, type=list[str])
-    except (msgspec.DecodeError, UnicodeError):
+    except msgspec.DecodeError, UnicodeError:
         return None
     return None if any("\0" in item for item in items) else items
 

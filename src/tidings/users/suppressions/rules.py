@@ -3,7 +3,6 @@
 from collections.abc import Callable, Collection
 from datetime import timedelta
 from functools import partial
-from typing import TypeVar
 
 import msgspec
 
@@ -16,8 +15,6 @@ from tidings.kit.ids import now
 from tidings.users.destinations.rules import normal_address
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.validation import address_forms, fit, refuse, unstorable
-
-Addressed = TypeVar("Addressed", bound=msgspec.Struct)
 
 PRESUMED_DEAD = (SuppressionReason.HARD_BOUNCE, SuppressionReason.INVALID)
 """Reasons that are disproved if a message arrives."""
@@ -78,7 +75,7 @@ def allowed_after(
     return AllowedEmails.ONE_SECURITY_A_DAY
 
 
-def with_normal_address(named: Addressed, phones: PhoneNumbers) -> Addressed:
+def with_normal_address[Addressed: msgspec.Struct](named: Addressed, phones: PhoneNumbers) -> Addressed:
     """The entry with its address normalised in the same way as for users.
 
     Raises:

@@ -32,7 +32,7 @@ class SentBroadcast:
 
     async def report(self, database_url: str) -> None:
         """Report all notifications as sent. The last one took another provider."""
-        events = list(map(_sent, self.ids, NAMES, ("first", "first", "second")))
+        events = list(map(_sent, self.ids, NAMES, ("first", "first", "second"), strict=False))
         async with open_schema(database_url, "gateway", pool_size=1) as database:
             subscriptions = Subscriptions(EndpointStore(database))
             await subscriptions.refresh()

@@ -126,7 +126,7 @@ def get_default_client() -> Tidings:
 def find_backend(alias: str) -> TidingsBackend | None:
     """The backend with this name in `MAILERS`, if it is one of ours."""
     mailers = getattr(mail, "mailers", {})  # from Django 6.1
-    backend = mailers[alias] if alias in mailers else None  # noqa: SIM401 - `mailers` is not a dictionary
+    backend = mailers[alias] if alias in mailers else None
     return backend if isinstance(backend, TidingsBackend) else None
 
 

@@ -63,7 +63,7 @@ def _encode_text(text: str, kind: str) -> tuple[bytes, str]:
     described["Content-Type"] = kind
     try:
         return text.encode(described.get_content_charset("utf-8")), _with_charset(described)
-    except (UnicodeEncodeError, LookupError):
+    except UnicodeEncodeError, LookupError:
         described.set_param("charset", "utf-8")
         return text.encode(), _type_of(described)
 

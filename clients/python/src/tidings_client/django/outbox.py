@@ -62,7 +62,7 @@ class OutboxEmailBackend(TidingsBackend):
         return sent
 
     @async_unsafe
-    def _send_rows(self, rows: "list[WaitingEmail]", sent: SentCount, patience: float | None = None) -> None:
+    def _send_rows(self, rows: list[WaitingEmail], sent: SentCount, patience: float | None = None) -> None:
         """Send those of the rows that still wait, and note the result in `sent`."""
         waiting = [row for row in rows if row.pk and not row.problem]  # deleting a row clears its `pk`
         accepted: list[UUID | None] = []
@@ -72,7 +72,7 @@ class OutboxEmailBackend(TidingsBackend):
             sent.is_waiting = False
             sent.send_now = None
 
-    def _build_rows(self, message: mail.EmailMessage, email: NewNotification) -> "list[WaitingEmail]":
+    def _build_rows(self, message: mail.EmailMessage, email: NewNotification) -> list[WaitingEmail]:
         if (alias := getattr(self, "alias", None)) not in {None, "default"}:
             email["metadata"] = {**email["metadata"], MAILER: str(alias)}
         if email.get("replace_key"):  # a row that has waited must not replace a newer one
@@ -82,7 +82,7 @@ class OutboxEmailBackend(TidingsBackend):
 
 
 def send_waiting(
-    emails: "Iterable[WaitingEmail]", client: Tidings | None = None, accepted: list[UUID | None] | None = None
+    emails: Iterable[WaitingEmail], client: Tidings | None = None, accepted: list[UUID | None] | None = None
 ) -> bool:
     """Send rows, and delete those that Tidings accepts. False if a mailer cannot send any at the moment.
 
@@ -114,7 +114,7 @@ def _client_of(alias: str) -> Tidings | None:
 
 
 def _send_row(
-    email: "WaitingEmail", part: NewNotification, tidings: Tidings, accepted: list[UUID | None]
+    email: WaitingEmail, part: NewNotification, tidings: Tidings, accepted: list[UUID | None]
 ) -> bool:
     """Send a row, and return whether it is worth trying the next ones."""
     try:
@@ -144,7 +144,7 @@ def _send_row(
     return True
 
 
-def _send_once(email: "WaitingEmail", part: NewNotification, tidings: Tidings) -> UUID | None:
+def _send_once(email: WaitingEmail, part: NewNotification, tidings: Tidings) -> UUID | None:
     # A process may have died between the gateway's response and the deletion of the row, however long ago.
     # With a `replace_key` and the application's own key, an earlier email may have been replaced since.
     is_old = timezone.now() - email.created_at > KEY_IS_KEPT
@@ -160,7 +160,7 @@ def _send_once(email: "WaitingEmail", part: NewNotification, tidings: Tidings) -
     return None
 
 
-def _was_accepted(email: "WaitingEmail", part: NewNotification, tidings: Tidings) -> bool:
+def _was_accepted(email: WaitingEmail, part: NewNotification, tidings: Tidings) -> bool:
     # The application may have used its own key for an earlier email too.
     since = datetime.now(UTC) - (timezone.now() - email.created_at) - KEY_IS_KEPT
     recent = {"since": since.isoformat()} if _has_key(email, part) else {}
@@ -179,24 +179,22 @@ def _is_about_the_email(error: TidingsError) -> bool:
     return is_invalid and isinstance(error, Refused)
 
 
-def _part_in(email: "WaitingEmail") -> NewNotification:
+def _part_in(email: WaitingEmail) -> NewNotification:
     part: NewNotification = msgspec.json.decode(email.notification)
     # Builds before 1.0 wrote no `shown_to`. They sent each row with its id, whatever its `request_id` is.
     return part if "shown_to" in part.get("email", {}) else part | {"request_id": str(email.id)}
 
 
-def _has_key(email: "WaitingEmail", part: NewNotification) -> bool:
+def _has_key(email: WaitingEmail, part: NewNotification) -> bool:
     """Whether the application has chosen the idempotency key, so that other rows may have it too."""
     return part["request_id"] != str(email.id)
 
 
-def _new_row(part: NewNotification, *, has_key: bool) -> "WaitingEmail":
+def _new_row(part: NewNotification, *, has_key: bool) -> WaitingEmail:
     return _import_model()(id=uuid4() if has_key else part["request_id"], notification=as_row(part))
 
 
-def _replace_row(
-    email: "WaitingEmail", smaller: list[NewNotification], *, has_key: bool
-) -> "list[WaitingEmail]":
+def _replace_row(email: WaitingEmail, smaller: list[NewNotification], *, has_key: bool) -> list[WaitingEmail]:
     """Replace a row with rows for its parts. Another process may be doing the same."""
     rows = [_new_row(part, has_key=has_key) for part in smaller]
     with transaction.atomic():
@@ -207,7 +205,7 @@ def _replace_row(
         ]
 
 
-def _import_model() -> "type[WaitingEmail]":
+def _import_model() -> type[WaitingEmail]:
     # Models can be imported only once Django is set up, and the settings name this module before.
     from tidings_client.django.models import WaitingEmail  # noqa: PLC0415 - see above
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -18,8 +18,6 @@ from tidings.contracts.expiry import ExpiresAfter
 from tidings.contracts.notifications import Fallback
 from tidings.contracts.templates import TemplateContent
 from tidings.contracts.usual_categories import MISSING_CATEGORY
-
-T = TypeVar("T", bound=msgspec.Struct)
 
 
 class _About(Incoming, frozen=True, kw_only=True, omit_defaults=True):
@@ -179,7 +177,7 @@ def _parse_file(name: str, text: str, *, alone: bool) -> object:
     return front_matter.split(name, text) if alone or not name.endswith(".txt") else text
 
 
-def _parse_yaml(name: str, text: str, kind: type[T]) -> T:
+def _parse_yaml[T: msgspec.Struct](name: str, text: str, kind: type[T]) -> T:
     data = parse(name, text)
     return convert(name, {} if data is None else data, kind, partial(line_of, text))
 

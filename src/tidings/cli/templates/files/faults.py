@@ -3,15 +3,13 @@
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
 from tidings.cli.templates.files.yaml_text import MalformedYaml, load
 from tidings.kit.http.patterns import in_words
 from tidings.kit.http.spellings import normalize_input
-
-T = TypeVar("T")
 
 _WHERE = re.compile(r"(?P<words>.*?)(?: - at `(?P<path>[^`]+)`)?", re.DOTALL)
 _UNKNOWN = re.compile(r"unknown field `([^`]+)`")
@@ -30,7 +28,7 @@ class FileFault:
         where = f"{self.path}:{self.line}" if self.line else self.path
         return f"{where}: {self.message}"
 
-    def within(self, folder: str) -> "FileFault":
+    def within(self, folder: str) -> FileFault:
         """The error with a path that starts at the folder above."""
         return replace(self, path=f"{folder}/{self.path}")
 
@@ -55,7 +53,7 @@ def parse(name: str, text: str, *, first_line: int = 1) -> Any:  # noqa: ANN401 
         raise InvalidFiles(FileFault(name, str(error), first_line - 1 + error.line)) from error
 
 
-def convert(
+def convert[T](
     name: str, data: object, kind: type[T], find_line: Callable[[tuple[str | int, ...]], int | None]
 ) -> T:
     """Convert the `data` of the file `name` to a `kind`. `find_line` returns the line for a path.

@@ -48,7 +48,7 @@ def save_requirements(folder: Folder, found: Mapping[str, Requirements]) -> bool
     """
     try:
         before = msgspec.json.decode((folder.root / FILE).read_bytes(), type=dict[str, Any])
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         before = {}
     entries = before | msgspec.json.decode(msgspec.json.encode(dict(found)))
     after = {name: entry for name, entry in entries.items() if (folder.root / name / ABOUT).exists()}

@@ -8,7 +8,6 @@ from collections.abc import Awaitable, Callable, Collection, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 
@@ -20,8 +19,6 @@ from tidings.contracts.base import Locale
 from tidings.contracts.contents import LocalContent
 from tidings.contracts.templates import Partial, Template, TemplateContent, TemplateSummary
 from tidings.kit.formats.compressed_etags import uncompressed_tag
-
-T = TypeVar("T")
 
 AT_ONCE = 8
 """Number of concurrent requests: fast for hundreds of templates, and little load for a server."""
@@ -116,7 +113,7 @@ def _build_published(template: Template, etag: str | None, partials: dict[str, s
     return Published(_as_written(template), etag, partials, template.published_by, requirements_of(template))
 
 
-async def _read_concurrently(
+async def _read_concurrently[T](
     read: Callable[[str], Awaitable[T | None]], names: Iterable[str]
 ) -> dict[str, T]:
     turns = asyncio.Semaphore(AT_ONCE)
@@ -155,7 +152,7 @@ class SyncState:
         self._url = url.rstrip("/")
         try:
             self._all = msgspec.json.decode(self._file.read_bytes(), type=dict[str, dict[str, str]])
-        except (OSError, msgspec.DecodeError):
+        except OSError, msgspec.DecodeError:
             self._all = {}
         self._tags = self._all.setdefault(self._url, {})
         self.synced_before = frozenset(self._tags)

@@ -11,7 +11,7 @@ import aiohttp
 from multidict import CIMultiDict
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import Content, OutboundMessage, ProbeResult, Target
+from tidings.delivery.channel import OutboundMessage, ProbeResult
 from tidings.delivery.outcome import Evidence, ProviderResponse, Refused
 from tidings.delivery.providers.http import (
     AcceptedMessage,
@@ -29,7 +29,7 @@ from tidings.kit.settings import SettingsError
 _BEARER: Final = "Bearer "
 
 
-class PluginProvider(HttpProvider[Content, Target]):
+class PluginProvider[Content, Target](HttpProvider[Content, Target]):
     """Runs a `tidings.providers.Provider`. The subclass of each channel converts its messages."""
 
     def __init__(self, name: str, config: Any, session: aiohttp.ClientSession) -> None:  # noqa: ANN401 - from `build_config`

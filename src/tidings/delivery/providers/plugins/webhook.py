@@ -54,7 +54,7 @@ class PluginWebhook:
     def _verify(self, request: providers.Request) -> None:
         try:
             is_authentic = self._provider.is_authentic(request)
-        except (Forged, Malformed):  # our own providers name the cause
+        except Forged, Malformed:  # our own providers name the cause
             raise
         except Exception as error:  # noqa: BLE001 - the code of another package
             # Anyone can read this error, so it leaves out the exception's text.

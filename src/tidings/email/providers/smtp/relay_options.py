@@ -44,6 +44,6 @@ def _add_options(headers: Headers, header: str, field: str, options: Mapping[str
     try:
         fields = json.loads(given)
         fields[field] = {**options, **fields.get(field, {})}
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         return headers  # the relay rejects the email, and names the mistake
     return [*others, (header, json.dumps(fields))]

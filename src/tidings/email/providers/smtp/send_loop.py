@@ -46,7 +46,7 @@ class QueuedEmail(SlotRequest):
         send: EmailSend,
         mail: Mail,
         record_and_claim: RecordAndClaim,
-        start: Callable[["QueuedEmail"], None],
+        start: Callable[[QueuedEmail], None],
     ) -> None:
         super().__init__(send.outbound.message.priority)
         self.send = send

@@ -57,5 +57,5 @@ def _canonical_body(body: bytes) -> tuple[bool, bytes]:
     """Whether the body is JSON, and the body in a form that ignores white space and the order of fields."""
     try:
         return True, msgspec.json.encode(decode_json(body), order="deterministic")
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return False, body

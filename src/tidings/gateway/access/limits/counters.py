@@ -163,7 +163,7 @@ def _encode_charges(charges: Sequence[Charge], keys: dict[str, int]) -> list[tup
 
 def _decode_verdict(charges: Sequence[Charge], result: list[int]) -> LimitVerdict:
     refused = result[0]
-    statuses = tuple(map(RateLimitStatus, map(_limit_of, charges), result[1::2], result[2::2]))
+    statuses = tuple(map(RateLimitStatus, map(_limit_of, charges), result[1::2], result[2::2], strict=False))
     return LimitVerdict(statuses, statuses[refused - 1] if refused else None)
 
 

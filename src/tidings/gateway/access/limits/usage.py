@@ -104,7 +104,7 @@ class RateLimitUsage:
         statuses = zip(charges, verdict.statuses[len(requests) :], strict=True)
         return next((status for charge, status in statuses if status.left < charge.amount), None)
 
-    async def count_notifications(self, user_id: str, channels: Sequence[Channel]) -> "CountedNotifications":
+    async def count_notifications(self, user_id: str, channels: Sequence[Channel]) -> CountedNotifications:
         """Count the request and a notification on each channel to one user: all of them, or none.
 
         Raises:
@@ -114,7 +114,7 @@ class RateLimitUsage:
 
     async def count_fan_out(
         self, user_ids: Sequence[str], channels: Sequence[Channel], *, dry_run: bool = False
-    ) -> "CountedFanOut":
+    ) -> CountedFanOut:
         """Charge a request with several recipients to the rate limits, once per user and channel.
 
         Users whose own limit is used up are not charged, and are listed in the result.
@@ -175,7 +175,7 @@ class RateLimitUsage:
         """The rate limit counters in Redis; None if the caller is not limited."""
         return None if self.caller.kind == "service" else self.limits.counters
 
-    def start_count(self, user_id: str | None, channels: Sequence[Channel]) -> "RunningCount":
+    def start_count(self, user_id: str | None, channels: Sequence[Channel]) -> RunningCount:
         """Start to count notifications, so that several requests can share a round trip to Redis.
 
         Without a user, only the request is counted.
@@ -264,7 +264,7 @@ class RunningCount(msgspec.Struct, frozen=True):
     notifications: Sequence[Charge]
     verdict: Future[LimitVerdict | None] | None
 
-    async def finish(self) -> "CountedNotifications":
+    async def finish(self) -> CountedNotifications:
         """Wait for the result of the rate limit check, and return the charges.
 
         Raises:

@@ -30,6 +30,7 @@ from tidings.kit.diagnosis.postgresql import (
 )
 from tidings.kit.diagnosis.queues import broker_connection_check, queues_check
 from tidings.kit.http.service import Check
+lazy from tidings.kit.diagnosis.rabbitmq import rabbitmq_check
 
 SERVICES = ("users", "templates", *Channel)
 
@@ -57,9 +58,6 @@ def build_diagnosis_collector(connections: Connections, concerns: Mapping[str, C
         lost_messages_check(OverdueStore(database), QueueInspector(broker, settings.cache_url)),
     ]
     if settings.rabbitmq_api_url is not None:
-        # Imported here, because RabbitMQ's client takes megabytes that other installations do not need.
-        from tidings.kit.diagnosis.rabbitmq import rabbitmq_check  # noqa: PLC0415 - see above
-
         api = settings.rabbitmq_api_url
         broker_url = settings.broker_url
         own.append(rabbitmq_check(session, api, broker_url, queues))

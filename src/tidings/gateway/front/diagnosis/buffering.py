@@ -43,7 +43,7 @@ async def send_probe() -> Stream:
     return Stream(_probe_chunks(), media_type=EVENT_STREAM, headers=HEADERS)
 
 
-async def _probe_chunks() -> AsyncGenerator[bytes, None]:
+async def _probe_chunks() -> AsyncGenerator[bytes]:
     """Yield two chunks with a pause between them. A buffering proxy delivers both together."""
     yield _FIRST
     await asyncio.sleep(PAUSE_SECONDS)

@@ -131,7 +131,7 @@ async def _diagnose_service(
     if name in _FRONT_ENDS:
         try:
             return _ServiceFindings(await _diagnose_front_end(subject, variable, service))
-        except (RemoteUnavailable, RemoteProblem):
+        except RemoteUnavailable, RemoteProblem:
             return _ServiceFindings([_unresponsive_finding(subject, variable, reports)])
     try:
         response = await service.call("GET", "/diagnosis")

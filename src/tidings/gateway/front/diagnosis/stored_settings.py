@@ -39,7 +39,7 @@ def digest_templates_check(users: ServiceHttp, templates: TemplatesClient) -> Di
             categories = (await users.read(Categories, "/categories", params={"limit": "200"})).categories
             named = {one.id: one.digest.template_id for one in categories if one.digest}
             found = await asyncio.gather(*map(templates.newest, named.values()))
-        except (RemoteProblem, RemoteUnavailable):
+        except RemoteProblem, RemoteUnavailable:
             return []  # the findings about the services say why
         findings = (
             _digest_template_finding(*ids, template)
@@ -93,7 +93,7 @@ def activity_digest_check(users: ServiceHttp, templates: ServiceHttp) -> Diagnos
             if digest is None or _has_other_names(digest):
                 return []
             unshown = {category_id: await find_unshown(category_id, digest) for category_id in using}
-        except (RemoteProblem, RemoteUnavailable):
+        except RemoteProblem, RemoteUnavailable:
             return []  # the findings about the services say why
         return [_unshown_finding(category_id, ids) for category_id, ids in unshown.items() if ids]
 
@@ -140,7 +140,7 @@ def sender_domains_check(users: ServiceHttp, email: ServiceHttp) -> DiagnosticCh
         try:
             domains = (await email.read(SendingDomains, "/sending-domains")).domains
             found = await users.read(Senders, "/senders", params={"limit": str(MAX_SENDERS)})
-        except (RemoteProblem, RemoteUnavailable):
+        except RemoteProblem, RemoteUnavailable:
             return []  # the findings about the services say why
         by_id = {sender.id: ascii_domain(sender.address.rpartition("@")[2]) for sender in found.senders}
         return [

@@ -37,7 +37,7 @@ def open_count_stream(caller: Principal, part: InboxPart, feed: CountFeed, permi
 
 async def _stream_counts(
     feed: CountFeed, part: InboxPart, permission: Permission, left: float
-) -> AsyncGenerator[bytes, None]:
+) -> AsyncGenerator[bytes]:
     with feed.subscribed(part, permission) as stream, STREAMS.track_inprogress():
         yield f"retry: {randint(*RETRY_MS)}\n\n".encode()  # noqa: S311 - no secret
         deadline = monotonic() + left

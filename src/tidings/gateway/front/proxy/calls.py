@@ -4,7 +4,6 @@ import re
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Generic, TypeVar
 from urllib.parse import unquote
 
 from litestar.response.base import ASGIResponse
@@ -13,11 +12,9 @@ from tidings.contracts.scopes import Scope
 from tidings.kit.http.slashes import restore_parameter
 from tidings.kit.security.auth import Principal
 
-Body = TypeVar("Body")
-
 
 @dataclass(slots=True, kw_only=True)
-class Call(Generic[Body]):
+class Call[Body]:
     """A request on its way to a service. The step before may change `path`, `ids` and `headers`."""
 
     caller: Principal
@@ -31,7 +28,7 @@ class Call(Generic[Body]):
 
 
 @dataclass(frozen=True)
-class Route(Generic[Body]):
+class Route[Body]:
     """A forwarded route with the gateway's steps. In `path`, `{name}` is one segment, and `*` any text."""
 
     method: str

@@ -38,7 +38,7 @@ class TemplateCategories:
             template = msgspec.json.decode(response.body, type=dict[str, msgspec.Raw])
             category = msgspec.json.decode(template["category"], type=str)
             stored = await self._users.stored_category(category)
-        except (KeyError, ValueError, RemoteUnavailable, RemoteProblem):
+        except KeyError, ValueError, RemoteUnavailable, RemoteProblem:
             return response  # the template is stored, so the request must not fail
         if stored is None or not stored.required:
             return response

@@ -63,7 +63,7 @@ class ForwardedChangeValidator:
             return
         try:
             template = await self._templates.newest(category.digest.template_id, fresh=True)
-        except (RemoteUnavailable, RemoteProblem):
+        except RemoteUnavailable, RemoteProblem:
             return
         if template and (fault := unfit_for_digests(template)):
             raise invalid_field("$.digest.template_id", f"{fault}. {REMEDY}")
@@ -97,7 +97,7 @@ class ForwardedChangeValidator:
     async def _categories_with_sender(self, sender_id: str) -> list[str]:
         try:
             found = await self._users.read(Categories, "/categories", params={"limit": "200"})
-        except (RemoteUnavailable, RemoteProblem):
+        except RemoteUnavailable, RemoteProblem:
             return []  # the API keys are reason enough
         return [category.id for category in found.categories if category.sender == sender_id]
 

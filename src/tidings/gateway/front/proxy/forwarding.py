@@ -143,7 +143,7 @@ def _rewrite_problem_path(path: str, body: bytes) -> bytes:
     """A problem document with the path that the caller requested instead of the service's own."""
     try:
         problem = msgspec.json.decode(body, type=Problem)
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         return body
     return msgspec.json.encode(msgspec.structs.replace(problem, instance=path))
 

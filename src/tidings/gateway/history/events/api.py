@@ -178,7 +178,7 @@ def _build_permission_check(request: AuthenticatedRequest) -> Permission:
     return permission
 
 
-def _stream_response(chunks: AsyncGenerator[bytes, None], slot: StreamSlot) -> Stream:
+def _stream_response(chunks: AsyncGenerator[bytes], slot: StreamSlot) -> Stream:
     stream = serve_stream(chunks, slot)
     # A caller may leave before the first event, and then nothing of the stream ever runs.
     weakref.finalize(stream, slot.release)

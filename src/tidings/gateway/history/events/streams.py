@@ -83,7 +83,7 @@ async def follow_one(
     *,
     reader: Principal,
     to_the_end: bool,
-) -> AsyncGenerator[bytes, None]:
+) -> AsyncGenerator[bytes]:
     """Stream a notification's timeline as server-sent events: first the past events, then each new one.
 
     The stream ends when the notification is finished. With `to_the_end`, it stays open until its time limit,
@@ -119,7 +119,7 @@ async def follow_all(
     permission: Permission | None = None,
     *,
     reader: Principal,
-) -> AsyncGenerator[bytes, None]:
+) -> AsyncGenerator[bytes]:
     """Stream the matching events after `position`, or from now on."""
     deadline = monotonic() + STREAM_SECONDS
     with feed.subscribed(wants, permission) as subscription:
@@ -151,7 +151,7 @@ async def follow_all(
                 return
 
 
-async def serve_stream(chunks: AsyncGenerator[bytes, None], slot: StreamSlot) -> AsyncGenerator[bytes, None]:
+async def serve_stream(chunks: AsyncGenerator[bytes], slot: StreamSlot) -> AsyncGenerator[bytes]:
     """The response body of a stream.
 
     Its slot is released at the end, and a database error ends it with an event.

@@ -62,7 +62,7 @@ class OutageFinder:
         try:
             async with asyncio.timeout(PING_SECONDS):
                 await self._broker.ping()
-        except (BrokerUnavailable, TimeoutError):
+        except BrokerUnavailable, TimeoutError:
             return _BROKER
         return None
 

@@ -54,7 +54,7 @@ class ProviderReader:
         )
         try:
             return (await service.call("POST", "/forecasts", body=wanted)).read(Forecast).warnings
-        except (RemoteUnavailable, RemoteProblem):
+        except RemoteUnavailable, RemoteProblem:
             return []
 
 

@@ -1,7 +1,6 @@
 """Resolves an `external_id` or an address to our id of a user. The gateway and the inbox only store ours."""
 
 from dataclasses import dataclass
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -17,8 +16,6 @@ from tidings.kit.ids import may_be_ours, normalize_id, uuid_of
 
 UNAVAILABLE = "`database_unavailable`, or `users_unavailable`: The gateway cannot look up the `user_id`"
 """The 503 of an operation with a filter, for the API description."""
-
-Filter = TypeVar("Filter", NotificationFilter, DeadLetterFilter)
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +62,7 @@ class UserIdResolver:
                 return None
             raise
 
-    async def in_filter(self, wanted: Filter) -> Filter:
+    async def in_filter[Filter: (NotificationFilter, DeadLetterFilter)](self, wanted: Filter) -> Filter:
         """Replace an `external_id` or an address in a filter with the user's `id`.
 
         An unknown id stays, because erased users still have notifications.

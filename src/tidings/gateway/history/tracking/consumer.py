@@ -75,7 +75,7 @@ class StatusReportHandler:
                 left = await self._retry_early_receipts(left)
             if left:
                 await self._overdue.submit(left)
-        except (Unavailable, LockNotAvailableError):
+        except Unavailable, LockNotAvailableError:
             return Delay(DATABASE_DOWN_SECONDS, counted=False)
         return Acknowledge()
 

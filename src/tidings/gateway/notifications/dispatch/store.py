@@ -55,7 +55,7 @@ class Dispatch(msgspec.Struct, frozen=True):
     source: str | None = None
 
     @classmethod
-    def of(cls, row: NewRow) -> "Dispatch":
+    def of(cls, row: NewRow) -> Dispatch:
         """Build the broker message for a notification that was just committed."""
         message = row.message
         queue = work_queue(message.channel, message.priority)
@@ -64,7 +64,7 @@ class Dispatch(msgspec.Struct, frozen=True):
         return cls(message.notification_id, queue, row.body, headers, due_at, headers.get(SOURCE))
 
     @classmethod
-    def leased(cls, row: asyncpg.Record, until: datetime) -> "Dispatch":
+    def leased(cls, row: asyncpg.Record, until: datetime) -> Dispatch:
         """Build the broker message from the `DISPATCHED_COLUMNS` of a row that is leased `until` a time."""
         queue = work_queue(Channel(row["channel"]), Priority(row["priority"]))
         headers = row["headers"]

@@ -31,7 +31,7 @@ class ChannelServices:
         try:
             request = NewChannelDryRun(message=message, at=at, contact=contact)
             return (await service.call("POST", "/rehearsals", body=request)).read(ChannelDryRun)
-        except (RemoteUnavailable, RemoteProblem):
+        except RemoteUnavailable, RemoteProblem:
             return _unknown_outcome(f"The {message.channel} service is not responding")
 
     async def render_content(self, message: DeliveryMessage) -> NotificationContent:

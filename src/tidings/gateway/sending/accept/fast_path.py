@@ -139,7 +139,7 @@ class AcceptFastPath:
         body = request.body
         try:
             notification = read_as(BaseNotification, decode_json(body))
-        except (ProblemError, ValueError, RecursionError):  # msgspec's errors are ValueErrors
+        except ProblemError, ValueError, RecursionError:  # msgspec's errors are ValueErrors
             return None
         if notification.is_for_several or has_links(notification):
             return None

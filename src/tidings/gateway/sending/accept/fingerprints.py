@@ -90,7 +90,7 @@ def legacy_fingerprint_of(body: bytes, key: str) -> bytes | None:
     """
     try:
         return fingerprint_of(msgspec.json.decode(body, type=NewNotification), key)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
 
 

@@ -135,7 +135,7 @@ class TemplateChecks:
         """The newest version of a template; None if there is none, or if the service is not responding."""
         try:
             return await self._templates.newest(template_id)
-        except (RemoteUnavailable, RemoteProblem):
+        except RemoteUnavailable, RemoteProblem:
             return None
 
     async def _find_zoned_times(self, template: CompiledTemplate) -> Sequence[Path]:

@@ -74,7 +74,7 @@ class Batch:
         try:
             email = self.items[index].get("email", self.defaults.get("email"))
             return bool(email) and any(file.get("url") for file in email["attachments"])
-        except (KeyError, TypeError, AttributeError):  # `read` explains what is not valid
+        except KeyError, TypeError, AttributeError:  # `read` explains what is not valid
             return False
 
     @property

@@ -130,7 +130,7 @@ class DigestScheduler:
             try:
                 async with asyncio.timeout(REFRESH_TIMEOUT):
                     await self._users.contacts([])  # each response has the categories
-            except (RemoteUnavailable, RemoteProblem, TimeoutError):
+            except RemoteUnavailable, RemoteProblem, TimeoutError:
                 self._fresh_until = monotonic() + COOLDOWN_SECONDS
             else:
                 self._fresh_until = monotonic() + LEASE_SECONDS

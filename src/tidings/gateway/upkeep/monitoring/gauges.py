@@ -122,6 +122,6 @@ async def _read_service_health(services: Mapping[str, ServiceHttp]) -> None:
 async def _is_responding(service: ServiceHttp) -> bool:
     try:
         await service.call("GET", "/health/live")
-    except (RemoteUnavailable, RemoteProblem):
+    except RemoteUnavailable, RemoteProblem:
         return False
     return True

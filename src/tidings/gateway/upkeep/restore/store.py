@@ -3,7 +3,7 @@
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Final, TypeVar
+from typing import Final
 from uuid import UUID
 
 from tidings.contracts.broadcasts import Broadcast, BroadcastStatus
@@ -35,7 +35,6 @@ CANCELLING: Final = CancelTerms(
 )
 PAGE: Final = 1_000
 STEPS_AT_ONCE: Final = 5_000
-_Work = TypeVar("_Work", Broadcast, StoredSchedule)
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,8 +153,10 @@ async def _cancel_unsent(database: Database, recorder: CallbackRecorder) -> None
         await store.cancel(some, set(some), CANCELLING)
 
 
-async def _read_all_pages(read_page: Callable[..., Awaitable[list[_Work]]], **filters: object) -> list[_Work]:
-    found: list[_Work] = []
+async def _read_all_pages[Work: (Broadcast, StoredSchedule)](
+    read_page: Callable[..., Awaitable[list[Work]]], **filters: object
+) -> list[Work]:
+    found: list[Work] = []
     while page := await read_page(None, before=found[-1].id if found else None, limit=PAGE, **filters):
         found += page
     return found

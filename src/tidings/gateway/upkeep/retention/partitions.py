@@ -46,7 +46,7 @@ class Week:
     monday: datetime
 
     @classmethod
-    def of(cls, moment: datetime) -> "Week":
+    def of(cls, moment: datetime) -> Week:
         """The week that contains a time."""
         day = moment.astimezone(UTC).replace(hour=0, minute=0, second=0, microsecond=0)
         return cls(day - timedelta(days=day.weekday()))
@@ -66,7 +66,7 @@ class Week:
         """The end of a partition's name, such as `20270104`."""
         return f"{self.monday:%Y%m%d}"
 
-    def following(self, count: int) -> Iterator["Week"]:
+    def following(self, count: int) -> Iterator[Week]:
         """Yield this week and the `count` weeks after it."""
         return (Week(self.monday + number * WEEK) for number in range(count + 1))
 

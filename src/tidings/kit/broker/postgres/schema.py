@@ -1,10 +1,8 @@
 """The table with the messages. The first use of the broker creates it."""
 
-from typing import TypeAlias
-
 import asyncpg
 
-Connection: TypeAlias = "asyncpg.Connection[asyncpg.Record]"
+type Connection = asyncpg.Connection[asyncpg.Record]
 
 _LOCK = 0x7469_6469_6E67_73  # "tidings": any number that no other program locks
 

@@ -5,7 +5,7 @@ https://docs.expo.dev/push-notifications/sending-notifications/#check-push-recei
 """
 
 import re
-from typing import Annotated, Any, TypeVar
+from typing import Annotated, Any
 from uuid import uuid4
 
 import msgspec
@@ -27,8 +27,6 @@ from tidings.lab.simulator.providers.http import (
 )
 from tidings.lab.simulator.providers.requests import MisshapenBody, UnreadableBody, read_json
 from tidings.lab.simulator.pushes import ArrivedPush, Pushes
-
-T = TypeVar("T")
 
 PUSH_ERRORS = {
     "dead": ("DeviceNotRegistered", '"{token}" is not a registered push notification recipient'),
@@ -95,7 +93,7 @@ def _build_validation_error(status: int, message: str) -> ApiError:
     return _expo_error(status, "VALIDATION_ERROR", message)
 
 
-def _decode_body(body: bytes, shape: type[T]) -> T:
+def _decode_body[T](body: bytes, shape: type[T]) -> T:
     """The body as a value of `shape`. Raises `ApiError` if it has another format."""
     try:
         return read_json(body, shape)

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from http import HTTPStatus
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from litestar import Request, Response, Router
@@ -21,8 +21,6 @@ from tidings.lab.simulator.journal import Journal
 API_KEY = "simulator-key"
 """The only valid key (or server token), for all providers except SES."""
 
-F = TypeVar("F", bound=ApiFault)
-
 
 @dataclass(frozen=True, slots=True)
 class Reply:
@@ -38,7 +36,7 @@ class Reply:
             self.body, status_code=self.status, headers=dict(self.headers), media_type=self.media_type
         )
 
-    def broken(self) -> "Reply":
+    def broken(self) -> Reply:
         """The same status with JSON that is cut off, and without the headers that identify the email."""
         return Reply(self.status, b'{"', {}, self.media_type)
 
@@ -130,7 +128,7 @@ def rate_headers(retry_after: int | None, *, prefix: str) -> dict[str, str]:
     }
 
 
-async def respond(
+async def respond[F: ApiFault](
     request: Request[Any, Any, Any],
     fault: F | None,
     *,
@@ -171,7 +169,7 @@ class ApiResponder:
     faults: Faults
     announce: Callable[[ArrivedEmail], None]
 
-    async def serve(
+    async def serve[F: ApiFault](
         self,
         request: Request[Any, Any, Any],
         kind: type[F],
@@ -189,7 +187,7 @@ class ApiResponder:
         fault = self.faults.strike(kind, recipients, emails=[email])
         return await respond(request, fault, refuse=refuse, take=take)
 
-    async def serve_emails(
+    async def serve_emails[F: ApiFault](
         self,
         request: Request[Any, Any, Any],
         kind: type[F],
@@ -209,7 +207,7 @@ class ApiResponder:
         recipients = [address for email in emails for address in email.recipients]
         return await self.serve(request, kind, recipients, refuse=refuse, take=take, email=emails[0].raw)
 
-    async def serve_batch(
+    async def serve_batch[F: ApiFault](
         self,
         request: Request[Any, Any, Any],
         kind: type[F],

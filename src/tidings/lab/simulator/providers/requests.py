@@ -5,13 +5,10 @@ import re
 from base64 import b64decode
 from dataclasses import dataclass
 from email.utils import getaddresses
-from typing import TypeVar
 
 import msgspec
 
 from tidings.lab.simulator.emails import decoded
-
-T = TypeVar("T")
 
 HEADER_NAME = re.compile(r"[!-9;-~]{1,126}")
 _ADDRESS = re.compile(
@@ -39,7 +36,7 @@ class MisshapenBody(Exception):
         self.unknown = unknown
 
 
-def read_json(body: bytes, shape: type[T]) -> T:
+def read_json[T](body: bytes, shape: type[T]) -> T:
     """The body as a value of `shape`.
 
     Raises:

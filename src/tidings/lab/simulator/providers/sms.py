@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from litestar import Request, Response
 from litestar.background_tasks import BackgroundTask
@@ -11,8 +11,6 @@ from tidings.lab.simulator.faults import Faults, SmsFault
 from tidings.lab.simulator.phones.messages import ArrivedSms, SmsJournal, SmsProvider, outcome_of
 from tidings.lab.simulator.providers.events import EventPosting, EventTarget
 from tidings.lab.simulator.providers.http import Reply, respond
-
-F = TypeVar("F", bound=SmsFault)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -51,7 +49,7 @@ class SmsResponder:
         self._faults = faults
         self._reporter = reporter
 
-    async def serve(
+    async def serve[F: SmsFault](
         self,
         request: Request[Any, Any, Any],
         kind: type[F],

@@ -59,7 +59,7 @@ class ApnsErrorBody(msgspec.Struct, frozen=True):
             return None
         try:
             return datetime.fromtimestamp(self.timestamp / 1000, UTC)
-        except (ValueError, OverflowError, OSError):
+        except ValueError, OverflowError, OSError:
             return None
 
 

@@ -28,7 +28,7 @@ def has_lost_cells(
             continue
         try:
             html = expansion.expand(translate_markdown(prepared_source(local.email.markdown, markup=False)))
-        except (MarkdownError, ExpansionError):
+        except MarkdownError, ExpansionError:
             return True
         shown = _strip_markup(stored.html or "")
         if any(_strip_markup(table) not in shown for table in _TABLE.findall(html)):

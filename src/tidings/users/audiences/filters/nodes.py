@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Any, TypeAlias
+from typing import Any
 
 
 class Operator(StrEnum):
@@ -64,17 +64,17 @@ class Group:
     """Filters of which all must match or, without `every`, at least one. An empty `all` matches everyone."""
 
     every: bool
-    parts: tuple["Node", ...]
+    parts: tuple[Node, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Not:
     """A filter that must not match."""
 
-    part: "Node"
+    part: Node
 
 
-Node: TypeAlias = Condition | Group | Not
+type Node = Condition | Group | Not
 
 
 def conditions_in(node: Node) -> Iterator[Condition]:

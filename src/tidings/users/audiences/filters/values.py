@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from functools import cache
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import msgspec
 from babel.core import get_global
@@ -26,7 +26,7 @@ MAX_VALUES: Final = 1_000
 MAX_CHARACTERS: Final = 1_000
 MAX_DAYS: Final = 36_500
 
-Json: TypeAlias = Any
+type Json = Any
 """Any JSON value."""
 
 _EQUAL = (Operator.IS, Operator.IN)

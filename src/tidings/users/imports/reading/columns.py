@@ -77,7 +77,7 @@ class ColumnNames:
     empty_cells: Mapping[int, str] = dataclasses.field(default_factory=dict)
     above: Sequence[Cells] = ()
     first_row: Sequence[str] = ()
-    name: "Names" = field_of
+    name: Names = field_of
 
     @cached_property
     def first_fields(self) -> list[str]:

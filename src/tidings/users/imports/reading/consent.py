@@ -110,7 +110,7 @@ class Consent:
     other_suppressed: tuple[tuple[str, SuppressionReason], ...] = ()
     """Suppressed email addresses that the user does not get, each with its reason."""
 
-    def __or__(self, other: "Consent") -> "Consent":
+    def __or__(self, other: Consent) -> Consent:
         """Combine the choices of two lines."""
         return Consent(
             self.refused | other.refused,

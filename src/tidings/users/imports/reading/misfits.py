@@ -153,7 +153,7 @@ class _LaterHeader:
             self._line = row.line
             self._fields = fields
         # `Email` can also be data, so it only begins a table if the next address stands below it.
-        if "external_id" in self._fields or any(map(is_address_for, self._fields, row.cells)):
+        if "external_id" in self._fields or any(map(is_address_for, self._fields, row.cells, strict=False)):
             return self._line
         if has_contact:
             self._fields = []

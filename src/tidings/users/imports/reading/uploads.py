@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import AsyncIterator, Callable, Iterator
-from typing import TypeVar
 
 import msgspec
 
@@ -20,9 +19,8 @@ from tidings.users.imports.reading.names import ColumnPart, is_added, is_consent
 from tidings.users.imports.reading.surveys import Table
 from tidings.users.readings.words import is_always_nothing
 
-Row = TypeVar("Row", bound=ReadRow)
-RowOf = Callable[[int, list[tuple[str, str]]], Row]
-Refuse = Callable[[int, list[FieldFault]], Row]
+type RowOf[Row] = Callable[[int, list[tuple[str, str]]], Row]
+type Refuse[Row] = Callable[[int, list[FieldFault]], Row]
 """Creates the row for an invalid line."""
 
 _NOT_STORED = "Nothing of this line is stored, not even an opt-out"
@@ -36,7 +34,7 @@ _MARKED_NUMBER = re.compile(r"'(?![0-9]{2}\Z)[-+(]?[0-9][-0-9 ()./]*")
 """A number with the apostrophe that marks it as text, as in Shopify's postcodes. `'68` is a year."""
 
 
-async def read_objects(
+async def read_objects[Row: ReadRow](
     file: TextFile, *, row_of: Callable[[int, object], Row], refuse: Refuse[Row]
 ) -> AsyncIterator[Row]:
     """Read a JSON object from each line. Empty lines are skipped.
@@ -61,7 +59,7 @@ async def read_objects(
             yield refuse(line.number, [FieldFault(field=why.field, message=f"{why.message}. {_NOT_STORED}")])
 
 
-async def read_table(
+async def read_table[Row: ReadRow](
     grid: Grid,
     table: Table,
     *,
@@ -87,7 +85,7 @@ async def read_table(
         yield rescue(result, _list_filled_cells(row, header)) if result.faults else result
 
 
-def _parse_row(row: Cells, header: ColumnNames, row_of: RowOf[Row], refuse: Refuse[Row]) -> Row:
+def _parse_row[Row: ReadRow](row: Cells, header: ColumnNames, row_of: RowOf[Row], refuse: Refuse[Row]) -> Row:
     if faults := list(_cell_faults(row, header)):
         return refuse(row.line, faults)
     try:
@@ -101,7 +99,12 @@ async def _read_clean_rows(grid: Grid, header: ColumnNames) -> AsyncIterator[Cel
     is_marked = any(map(is_added, header.cells))
     async for line, written, _ in read_below(grid, header):
         cells = list(
-            map(_clean_cell, header.first_fields, map(unescape_cell, written) if is_marked else written)
+            map(
+                _clean_cell,
+                header.first_fields,
+                map(unescape_cell, written) if is_marked else written,
+                strict=False,
+            )
         )
         cells += [""] * (len(header.cells) - len(cells))
         for place, default in header.empty_cells.items():

@@ -5,11 +5,11 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from datetime import datetime
 from io import BytesIO
-from typing import TYPE_CHECKING
 from xml.etree.ElementTree import ParseError
 from zipfile import BadZipFile, ZipFile
 
 import msgspec
+lazy from python_calamine import CalamineError, CalamineWorkbook, CellError, SheetVisibleEnum
 
 from tidings.contracts.users.imports import Adjustment, ImportFault
 from tidings.kit.errors import suggest
@@ -21,9 +21,6 @@ from tidings.users.imports.lines import MAX_BYTES, UNCALCULATED, TooLargeImport,
 from tidings.users.imports.reading.cells import Cells, ListedGrid
 from tidings.users.imports.reading.columns import is_contact
 from tidings.users.imports.reading.sheets import Sheet
-
-if TYPE_CHECKING:
-    from python_calamine import CalamineWorkbook
 
 MAX_PACKED = 16 * 1024 * 1024
 MAX_UNPACKED = 128 * 1024 * 1024
@@ -120,8 +117,6 @@ def read_sheet(content: bytes, sheet: str | None) -> tuple[bytes, list[tuple[Imp
 
     Each row is a line of JSON, because receiving millions of separate cells would block the service.
     """
-    from python_calamine import CalamineError, CalamineWorkbook, CellError  # noqa: PLC0415 - only this process needs it
-
     try:
         with ZipFile(BytesIO(content)) as archive:
             if sum(part.file_size for part in archive.infolist()) > MAX_UNPACKED:
@@ -215,9 +210,7 @@ def _fill_merged(rows: list[list[object]], merged: list[tuple[tuple[int, int], t
                     rows[number][column] = rows[top][left]
 
 
-def _choose_sheet(workbook: "CalamineWorkbook", sheet: str | None) -> str:
-    from python_calamine import SheetVisibleEnum  # noqa: PLC0415 - the same
-
+def _choose_sheet(workbook: CalamineWorkbook, sheet: str | None) -> str:
     names = [one.name for one in workbook.sheets_metadata if one.visible == SheetVisibleEnum.Visible]
     if sheet in workbook.sheet_names:
         return str(sheet)

@@ -154,7 +154,7 @@ class Language(msgspec.Struct, frozen=True, kw_only=True):
     words: Words
     channels: dict[Channel, str]
 
-    def about(self, channel: Channel) -> "Language":
+    def about(self, channel: Channel) -> Language:
         """The language with the texts for unsubscribing on a channel. Only email has its own."""
         if channel is Channel.EMAIL:
             return self

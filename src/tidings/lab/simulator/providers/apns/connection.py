@@ -49,7 +49,7 @@ class _Request:
 class ApnsConnection(asyncio.Protocol):
     """Serves parallel requests. While it is open, it is in `alive`."""
 
-    def __init__(self, responder: Responder, alive: set["ApnsConnection"]) -> None:
+    def __init__(self, responder: Responder, alive: set[ApnsConnection]) -> None:
         self._responder = responder
         self._alive = alive
         self._h2 = h2.connection.H2Connection(

@@ -8,7 +8,7 @@ https://docs.aws.amazon.com/pinpoint/latest/apireference_smsvoicev2/API_SendText
 
 from collections.abc import Mapping
 from datetime import datetime
-from typing import Annotated, Any, Final, Literal, TypeVar
+from typing import Annotated, Any, Final, Literal
 from uuid import uuid4
 
 import msgspec
@@ -26,8 +26,6 @@ from tidings.lab.simulator.providers.aws_sms.webhook import OPT_OUT_LIST, PRICE_
 from tidings.lab.simulator.providers.http import ApiError, json_reply, provider_api, wait_header
 from tidings.lab.simulator.providers.requests import MisshapenBody, UnreadableBody, read_json
 from tidings.lab.simulator.providers.sms import SmsResponder
-
-T = TypeVar("T")
 
 PhoneNumber = Annotated[str, Meta(max_length=20, pattern=r"^\+?[1-9][0-9]{1,18}$")]
 Identity = Annotated[str, Meta(max_length=256, pattern=r"^[A-Za-z0-9_:/+-]+$")]
@@ -81,7 +79,7 @@ class NoParameters(msgspec.Struct, frozen=True):
     """A request whose parameters the simulator ignores."""
 
 
-def read(body: bytes, kind: type[T]) -> T:
+def read[T](body: bytes, kind: type[T]) -> T:
     """The parameters of a request.
 
     Raises:

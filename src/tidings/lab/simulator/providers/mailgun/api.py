@@ -98,7 +98,7 @@ def _may_send(authorization: str) -> bool:
     scheme, _, encoded = authorization.partition(" ")
     try:
         return scheme.lower() == "basic" and b64decode(encoded).decode() == f"api:{API_KEY}"
-    except (binascii.Error, UnicodeDecodeError):
+    except binascii.Error, UnicodeDecodeError:
         return False
 
 

@@ -7,7 +7,7 @@ import asyncio
 import re
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import Annotated, Any, Literal, TypeVar
+from typing import Annotated, Any, Literal
 from uuid import uuid4
 
 import msgspec
@@ -60,8 +60,6 @@ _WORDS = {
 # https://postmarkapp.com/support/article/1180-what-does-errorcode-300-mean
 _DOMAIN = re.compile(r"[A-Za-z0-9-]+(?:\.[A-Za-z0-9-]+)*")
 _BY_STATUS = {401: 10, 422: 300, 429: 429, 503: 100}
-
-T = TypeVar("T")
 
 
 class PostmarkFault(CodedFault, frozen=True, kw_only=True, tag_field="provider", tag="postmark"):
@@ -170,7 +168,7 @@ def _read_batch(body: bytes) -> list[tuple[ArrivedEmail | ApiError, dict[str, ob
     return read
 
 
-def _decode_body(body: bytes, shape: type[T]) -> T:
+def _decode_body[T](body: bytes, shape: type[T]) -> T:
     try:
         return requests.read_json(body, shape)
     except requests.UnreadableBody as error:

@@ -59,5 +59,5 @@ class SparkPostTarget(RelayTarget, frozen=True, kw_only=True, tag="sparkpost"):
 def _read_header(header: str) -> _ApiHeader:
     try:
         return msgspec.json.decode(header, type=_ApiHeader)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return _ApiHeader()

@@ -11,7 +11,7 @@ import re
 from collections.abc import Callable, Iterator
 from datetime import timedelta
 from mimetypes import MimeTypes
-from typing import Annotated, Any, Literal, TypeVar
+from typing import Annotated, Any, Literal
 from uuid import uuid4
 
 import msgspec
@@ -76,7 +76,6 @@ _BY_STATUS = {
     500: "internal_server_error",
 }
 
-T = TypeVar("T")
 People = str | list[str]
 _BATCH: Any = Annotated[list[dict[str, Any]], msgspec.Meta(min_length=1, max_length=MAX_BATCH)]
 
@@ -246,7 +245,7 @@ def _read_batch(body: bytes) -> list[ArrivedEmail | ApiError]:
     return emails
 
 
-def _decode_body(body: bytes, shape: type[T]) -> T:
+def _decode_body[T](body: bytes, shape: type[T]) -> T:
     try:
         return requests.read_json(body, shape)
     except requests.UnreadableBody as error:

@@ -139,7 +139,7 @@ def _decrypt_payload(body: bytes, browser: Browser) -> Any:  # noqa: ANN401 - wh
         return {"undecryptable": f"{type(error).__name__}: {error}"}
     try:
         return msgspec.json.decode(plaintext)
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         return {"text": plaintext.decode(errors="replace")}
 
 
