@@ -127,3 +127,11 @@ async def test_digests(team: Team) -> None:
 
     await run("digests", "delete", name)
     assert name not in await run("digests", "list")
+
+
+async def test_search_by_address(team: Team) -> None:
+    """`--user` finds a guest's notifications by the address."""
+    address = f"{team.name}-guest@example.com"
+    await team.run("send", "--to", address, "--template", team.name, "--channel", "email")
+    found = json.loads(await team.run("search", "--user", address, "--json"))
+    assert [one["template_id"] for one in found] == [team.name]

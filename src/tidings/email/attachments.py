@@ -14,7 +14,7 @@ from tidings.contracts.email import MAX_FILE_BYTES, Attachment, EmailParts
 from tidings.delivery.outcome import Failed, Retry
 from tidings.email.composed_email import LARGE_BYTES, AttachedFile
 from tidings.email.file_memory import Admission, FileMemory, MemoryFull
-from tidings.kit.mail.downloads import download_file
+from tidings.kit.security.downloads import download_file
 from tidings.kit.security.outbound import Outbound, TooLarge
 
 LONG_WAIT_SECONDS: Final = 1.0

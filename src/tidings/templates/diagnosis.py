@@ -7,7 +7,7 @@ from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.rendering import TemplateReader
 from tidings.templates.catalogue.store import TemplateStore
-from tidings.templates.compiling.markdown.lost_cells import has_lost_cells
+from tidings.templates.compiling.lost_cells import has_lost_cells
 from tidings.templates.processes import TemplateProcesses
 
 MAX_NAMED: Final = 10

@@ -6,6 +6,7 @@ from tidings import __version__
 from tidings.kit.audit import api as audit
 from tidings.kit.diagnosis.api import diagnose
 from tidings.kit.http.service import HttpApi
+from tidings.templates import compiled
 from tidings.templates.catalogue import api as catalogue
 from tidings.templates.hashes import api as hashes
 from tidings.templates.partials import api as partials
@@ -17,6 +18,7 @@ API_WITHOUT_TRIALS = HttpApi(
     version=__version__,
     routes=[
         *catalogue.routes,
+        *compiled.routes,
         *publishing.routes,
         *previews.routes,
         *partials.routes,

@@ -134,6 +134,7 @@ async def _cancel_all(client: Tidings, matching: NotificationFilter, reason: str
 
 
 async def _with_user_id(client: Tidings, wanted: dict[str, Any]) -> dict[str, Any]:
-    if "user_id" not in wanted:
-        return wanted
+    """Fail for an unknown id, which would look like a user without notifications."""
+    if "user_id" not in wanted or "@" in wanted["user_id"] or wanted["user_id"].startswith("+"):
+        return wanted  # the gateway looks up an address
     return wanted | {"user_id": str(await find_user_id(client, wanted["user_id"]))}

@@ -22,7 +22,7 @@ from tidings.kit.concurrency.background import TaskSet, stop_supervised
 from tidings.kit.concurrency.fair_queuing import FairSemaphore, current_traffic_class
 from tidings.kit.errors import ContentTooLarge, FieldFault, ProblemError, Unavailable, invalid_field
 from tidings.kit.ids import new_id
-from tidings.kit.mail.downloads import DOWNLOAD_SECONDS, FailedDownload, download_file
+from tidings.kit.security.downloads import DOWNLOAD_SECONDS, FailedDownload, download_file
 from tidings.kit.security.outbound import ForbiddenAddress, Outbound, TooLarge, checked_url, open_outbound
 from tidings.kit.telemetry.failures import CallKind
 
