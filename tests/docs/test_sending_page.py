@@ -32,7 +32,7 @@ def test_requests() -> None:
     for one in shown:
         channels = msgspec.convert(NEEDED | one, NewNotification).channels
         assert len(set(channels)) == len(channels)
-    assert len(shown) == 3
+    assert len(shown) == 4
 
 
 def test_batch() -> None:

@@ -27,6 +27,7 @@ WORDS = {
         "that is the id of a category, or `sender:` and the id of a sender"
     ),
     r"^1\.[0-5]$": "that is a version from `1.0` to `1.5`",
+    r"\S": "that is not blank",
     r"^[!-~]+$": "of visible ASCII characters",
     r"^https?://\S+$": "that is an http or https URL without spaces",
     r"^(https?|discord)://\S+$": "that is an http, https or discord URL without spaces",
