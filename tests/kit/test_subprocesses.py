@@ -12,6 +12,7 @@ import sys
 from collections.abc import AsyncIterator
 from importlib import import_module
 
+import psutil
 import pytest
 
 from tidings.kit.subprocesses.errors import CallFailed
@@ -122,6 +123,14 @@ async def test_killed_idle_process_is_replaced(pool: ProcessPool):
     for pid in pids:
         os.killpg(os.getpgid(pid), signal.SIGKILL)
     assert await pool.run(os.getpid) not in pids
+
+
+async def test_killed_idle_fork_shifts_no_response(pool: ProcessPool):
+    """A kernel without memory kills only the largest process. Each later call still gets its own result."""
+    fork = psutil.Process(await pool.run(os.getpid))
+    fork.kill()
+    await asyncio.to_thread(fork.wait)
+    assert [await pool.run(str, number) for number in range(3)] == ["0", "1", "2"]
 
 
 SERVICE = """

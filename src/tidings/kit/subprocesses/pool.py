@@ -55,7 +55,7 @@ class ProcessPool:
         for process in self._all:
             with suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
-            await process.wait()
+            await process.communicate()  # `wait` can return while its pipes are still open
 
     async def _call_in_process(self, request: bytes) -> object:
         async with self._slots:

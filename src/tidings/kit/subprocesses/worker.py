@@ -3,6 +3,7 @@
 It forks a process for the calls, and a new one if a call kills it.
 """
 
+import mmap
 import os
 import pickle
 import resource
@@ -40,14 +41,17 @@ def main() -> None:
     with importing_at_start():
         for name in modules:
             import_module(name)
+    is_in_call = mmap.mmap(-1, 1)  # one byte that the forks share with this process
     while True:
+        is_in_call[0] = False
         forked = os.fork()
         if forked == 0:
-            _serve_calls(limits, responses)
+            _serve_calls(limits, responses, is_in_call)
         _, status = os.waitpid(forked, 0)
-        if os.WIFSIGNALED(status):
+        # Outside a call, a response would go to the next caller, and each later one to the wrong caller too.
+        if os.WIFSIGNALED(status) and is_in_call[0]:
             _write_response(responses, pickled_failure(LimitExceeded(cause_of(os.WTERMSIG(status)))))
-        elif os.WEXITSTATUS(status) != RECYCLE_EXIT_CODE:
+        elif os.waitstatus_to_exitcode(status) != RECYCLE_EXIT_CODE:
             return
 
 
@@ -59,7 +63,7 @@ def _close_inherited_files() -> None:
                 os.close(number)
 
 
-def _serve_calls(limits: ProcessLimits, responses: BinaryIO) -> NoReturn:
+def _serve_calls(limits: ProcessLimits, responses: BinaryIO, is_in_call: mmap.mmap) -> NoReturn:
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     os.dup2(os.open(os.devnull, os.O_WRONLY), STDERR)  # the response already says how a call ended
     _, longest = resource.getrlimit(resource.RLIMIT_STACK)
@@ -69,11 +73,13 @@ def _serve_calls(limits: ProcessLimits, responses: BinaryIO) -> NoReturn:
     enough = _peak_memory_kib() + GROWTH_KIB
     while head := sys.stdin.buffer.read(HEAD.size):
         request = sys.stdin.buffer.read(*HEAD.unpack(head))
+        is_in_call[0] = True
         signal.setitimer(signal.ITIMER_PROF, limits.seconds)
         signal.setitimer(signal.ITIMER_REAL, limits.seconds * IDLE_FACTOR)
         response = _run_pickled_call(request)
         signal.setitimer(signal.ITIMER_PROF, 0)
         signal.setitimer(signal.ITIMER_REAL, 0)
+        is_in_call[0] = False
         _write_response(responses, response)
         if _peak_memory_kib() > enough:
             os._exit(RECYCLE_EXIT_CODE)
