@@ -7,7 +7,7 @@ from time import thread_time
 import msgspec
 import pytest
 
-from tidings.kit.http.json_bodies import MAX_FRACTIONS, MAX_VALUES, decode_json
+from tidings.kit.http.json_bodies import MAX_EXPONENTS, MAX_VALUES, decode_json
 
 
 @pytest.mark.parametrize(
@@ -27,7 +27,7 @@ def test_large_numbers_are_read_quickly():
 @pytest.mark.parametrize(
     ("body", "words"),
     [
-        (b"[" + b"1e300," * (MAX_FRACTIONS + 1) + b"1]", "More than 1,000 numbers"),
+        (b"[" + b"1e300," * (MAX_EXPONENTS + 1) + b"1]", "More than 1,000 numbers"),
         (b"[" + b"{}," * MAX_VALUES + b"{}]", "more than 250,000 values"),
         (b"[" + b'"\\\\",' * MAX_VALUES + b"1]", "more than 250,000 values"),
         (b"[" + b'"\\"",' * MAX_VALUES + b"1]", "more than 250,000 values"),
@@ -41,6 +41,12 @@ def test_json_beyond_limits_is_rejected(body, words):
     """The error says which limit was exceeded."""
     with pytest.raises(msgspec.DecodeError, match=words):
         decode_json(body)
+
+
+def test_prices_beside_ids():
+    """The ids of a batch can look like `1e100`. Its prices are still read."""
+    values = [{"id": "550e8400-e29b-41d4-a716-446655440000", "prices": [19.99, 4.5]}] * 1_000
+    assert decode_json(json.dumps(values).encode()) == values
 
 
 def test_commas_in_texts_are_not_counted():

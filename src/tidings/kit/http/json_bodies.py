@@ -25,9 +25,8 @@ from tidings.kit.http.spellings import normalize_input
 UNNAMED = frozenset({"", "application/x-www-form-urlencoded"})
 """Content types of clients that do not name JSON: `curl -d` names a form."""
 MAX_VALUES = 250_000
-MAX_FRACTIONS = 1_000
-"""The limit for numbers with a fraction or an exponent, if `_MANY` or more of them are as large as
-`1e100`."""
+MAX_EXPONENTS = 1_000
+"""The limit for numbers with an exponent, if `_MANY` or more of them are as large as `1e100`."""
 _SHORT = 1024
 """A body this short is always read quickly."""
 _PIECE = 64 * 1024
@@ -141,15 +140,15 @@ def _body_type(parameters: type[msgspec.Struct]) -> object:
 
 
 class _BoundedFloatParser:
-    """Parses the floats of one JSON body, and rejects infinite ones and more than `MAX_FRACTIONS`."""
+    """Parses the floats of one JSON body, and rejects infinite ones and more than `MAX_EXPONENTS`."""
 
     def __init__(self) -> None:
-        self._left = MAX_FRACTIONS
+        self._left = MAX_EXPONENTS
 
     def read(self, text: str) -> float:
-        self._left -= 1
+        self._left -= "e" in text.lower()  # ordinary prices get here too, because ids can look like exponents
         if self._left < 0:
-            raise ValueError(f"More than {MAX_FRACTIONS:,} numbers beside some as large as 1e100")
+            raise ValueError(f"More than {MAX_EXPONENTS:,} numbers beside some as large as 1e100")
         number = float(text)
         if isinf(number):
             raise ValueError("Number out of range")
