@@ -73,6 +73,14 @@ async def test_missing_file(*, gateway, world, files, new_body, status, expected
     await send(gateway, body)
 
 
+@pytest.mark.parametrize("status", [200, 204])
+async def test_empty_file(gateway, files, new_body, status):
+    """A response without content is not the file that the caller meant."""
+    response = await gateway.post(PATH, json=new_body(email=attaching(files.add(b"", status=status))))
+    assert (response.status_code, response.json()["code"]) == (422, "attachment_refused")
+    assert "empty file" in response.text
+
+
 async def test_permanent_error_comes_first(gateway, files, new_body):
     """A caller is not told to retry a request that can never succeed."""
     body = new_body(email=attaching(files.add(status=503), files.add(status=404)))

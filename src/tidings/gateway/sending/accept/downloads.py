@@ -171,6 +171,8 @@ class Downloader:
                 if isinstance(content, FailedDownload):
                     return content
                 _DOWNLOADS.succeeded()
+                if not content:
+                    return FailedDownload("its server responded with an empty file")
                 # Several attachments can share the file, so only their messages have its names.
                 file = AttachmentFile(new_id(), "", ANY_BYTES, None, content)
                 await self._store.add_unused(file)
