@@ -57,6 +57,7 @@ def shown(make_template: Make, expression: str, value: object, locale: str) -> s
         ("v|currency('EUR')", 1234.5, "de", "1.234,50 €"),
         ("v|currency('JPY')", 1234, "en", "¥1,234"),
         ("v|currency('eur', minor=true)", 4500, "en", "€45.00"),
+        ("v|currency('EUR', minor=true)", 19.99 * 100, "en", "€19.99"),
         ("v|currency('JPY', minor=true)", 4500, "en", "¥4,500"),
         ("v|currency('KWD', minor=true)", "-4500", "en", "-KWD4.500"),
         ("v|currency('RSD', minor=true)", 4500, "en", "RSD45"),

@@ -101,13 +101,13 @@ def _build_error(
     """A template can change a secret in any way, so with secrets, the error quotes no value at all."""
     paths = secret_paths(template.schema, variables)
     secrets = [text for path in paths for text in texts_in(value_at(variables, path))]
-    errors = [
-        FieldFault(
-            field=fault.request_field,
-            message=without_texts(without_quotations(fault.message), secrets) if secrets else fault.message,
-        )
-        for fault in faults
-    ]
+    errors: list[FieldFault] = []
+    for fault in faults:
+        # The subject, the HTML and the text often fail with the same value.
+        if (fault.variable or fault.cause) and any(one.field == fault.request_field for one in errors):
+            continue
+        message = without_texts(without_quotations(fault.message), secrets) if secrets else fault.message
+        errors.append(FieldFault(field=fault.request_field, message=message))
     return Unprocessable(
         f"Version {template.version} of {template.id} cannot be rendered with these values: "
         + "; ".join(error.message for error in errors),
