@@ -4,11 +4,13 @@ from collections.abc import AsyncIterator, Callable
 
 import pytest
 
+from tidings.contracts.codes import Channel
 from tidings.contracts.email import RenderedEmail
 from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering import RenderError
 from tidings.rendering.bounded import BoundedRenderer, open_renderer
 from tidings.rendering.syntax.tags import EXPANDED_FIRST_NAME
+from tidings.rendering.trials import Trial
 from tidings.rendering.weight import max_light_bytes
 
 Make = Callable[..., CompiledTemplate]
@@ -31,6 +33,7 @@ ROW = "{% for i in items %}<td>{{ i.name|upper }}</td>{% if i.n > 1 %}{{ i.n }}{
         ROW,
         "{{ total|currency('EUR') }} {{ when|date('long') }}",
         "{{ a ~ b }}",
+        "{{ tags|join(', ') }} {{ names|join(' and ') }} {{ ratio * 100 }}",
         "https://example.com/{{ (token)|string|urlencode }}",
         f"Hi {{{{ {EXPANDED_FIRST_NAME} or 'there' }}}}",
         r"""{{ note|replace("\n", "<br>"|safe) }}""",
@@ -53,6 +56,10 @@ def test_usual_templates_are_light(source: str) -> None:
         "{% set a %}{{ a }}{{ a }}{% endset %}",
         "{{ a|replace('', b) }}",
         "{{ a|join(b) }}",
+        "{{ a|join('--')|join('--') }}",
+        "{{ a * 999 * 999 }}",
+        "{% set a = a * 999 %}{{ a * 999 }}",
+        "{% with a = a|join('--') %}{{ a|join('--') }}{% endwith %}",
         "{{ a|split('')|list }}",
         "{% with a = a ~ a %}{{ a }}{% endwith %}",
         "{{ a.extend(a) }}",
@@ -73,6 +80,17 @@ async def test_heavy_and_light_templates_render_alike(renderer: BoundedRenderer,
     assert await renderer.render(RenderedEmail, light, values, (), {}) == await renderer.render(
         RenderedEmail, heavy, values, (), {}
     )
+
+
+async def test_trial_without_a_process(make_email: Make, monkeypatch: pytest.MonkeyPatch) -> None:
+    """If no process can start, a request is left to its worker instead of being refused."""
+    template = make_email(text="{% macro m() %}{{ a.b }}{% endmacro %}{{ m() }}")
+    trial = Trial(Channel.EMAIL, {"a": {}})
+    async with open_renderer() as opened:
+        with monkeypatch.context() as broken:
+            broken.setenv("PYTHONHOME", "/nonexistent")
+            assert not await opened.find_faults(template, trial)
+        assert await opened.find_faults(template, trial)
 
 
 @pytest.mark.expensive

@@ -13,8 +13,10 @@ import msgspec
 from tidings.contracts.base import RenderedMessage
 from tidings.contracts.codes import Channel
 from tidings.contracts.templates import CompiledTemplate
+from tidings.kit.concurrency.fair_queuing import FairSemaphore
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
 from tidings.kit.subprocesses.pool import ProcessPool, open_pool
+from tidings.kit.telemetry.outages import log_outage
 from tidings.rendering.faults import Fault, RenderError
 from tidings.rendering.lint.source import PROVIDED
 from tidings.rendering.plaintext.conversion import text_from_rendered_html
@@ -59,7 +61,7 @@ class BoundedRenderer:
 
     def __init__(self, pool: ProcessPool) -> None:
         self._pool = pool
-        self._trial_slots = asyncio.Semaphore(PROCESSES)
+        self._trial_slots = FairSemaphore(PROCESSES)
         self._renderer = Renderer()
         self._profiles: dict[tuple[str, int, Channel], _RenderProfile] = {}
         self._latest: OrderedDict[tuple[object, ...], object] = OrderedDict()
@@ -112,6 +114,9 @@ class BoundedRenderer:
             return await self._pool.run(_find_faults_in_subprocess, template, uses, trial)
         except LimitExceeded as error:
             return [_build_limit_fault(error)]
+        except (OSError, asyncio.IncompleteReadError) as error:  # no process starts, or a new one dies too
+            log_outage("accepted_unchecked", what="rendering", error=str(error))
+            return ()
         finally:
             self._trial_slots.release()
 
