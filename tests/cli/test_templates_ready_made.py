@@ -10,6 +10,7 @@ from tidings.cli.setup.templates import ready_made
 from tidings.cli.templates.local_template import LocalTemplate
 from tidings.contracts.senders import Brand, Sender, default_sender_variable, sender_variable
 from tidings.rendering.lint.source import iter_forms
+from tidings.rendering.trials import find_provided_uses
 from tidings.rendering.weight import max_light_bytes
 from tidings.templates.previews.rendered import preview
 
@@ -51,6 +52,13 @@ def test_needs_no_separate_process(template: LocalTemplate) -> None:
         assert not getattr(form, "text_late", False)
         for name, source in form.fields().items():
             assert max_light_bytes(source) >= 2_000, f"{channel}.{name} ({locale})"
+
+
+def test_is_rendered_at_acceptance(template: LocalTemplate) -> None:
+    """None needs its real recipient. Only a digest, which its worker renders, reads more about users."""
+    for channel in template.compiled.variables:
+        personal = find_provided_uses(template.compiled, channel).personal
+        assert personal <= {"actors"}
 
 
 async def test_every_language_renders_without_a_warning(template: LocalTemplate) -> None:

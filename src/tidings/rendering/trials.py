@@ -30,8 +30,17 @@ STAND_IN_LINKS: Final = _LINKS | {_ZONE: "UTC"}
 _STRINGS: Final = re.compile(STRING, re.DOTALL)
 _PROVIDED: Final = re.compile(rf"(?<![\w.])(person|actors?|sender|{MUTE_URL}|{_ZONE})\b(?:\.(\w++))?")
 _PRINTABLE: Final = {("person", "name"), ("person", "email"), ("actor", "name"), (_ZONE, "")}
-_LOOKS_INSIDE: Final = re.compile(r"[\[<>]|[=!]=|\.\w++\(|\bin\b")
-"""With these in a tag, it can matter which name a user has, and not only whether they have one."""
+_FROM_EMAIL_SERVICE: Final = {("sender", "name"), ("sender", "address")}
+"""The default sender has stand-ins in these fields. Its other fields are real."""
+_LOOKS_INSIDE: Final = re.compile(r"[\[<>]|[=!]=|\bin\b|\b(?:set|with)\s*+(?:\(|\w++\s*+[,.])")
+"""An index, a comparison, a loop, or an assignment to anything but one name."""
+_APPLIED: Final = re.compile(r"(?:\||\bis(?:\s++not)?\b)\s*+(\w++)|\b(\w++)\s*+\(")
+"""A filter, a test, a method or a macro."""
+_FOR_ANY_TEXT: Final = (
+    "and or not if elif else defined undefined none default d text string escape e safe urlencode"
+    " trim truncate replace upper lower title capitalize split first last date time datetime"
+)
+_JUST_PRINTING: Final = frozenset(_FOR_ANY_TEXT.split())
 _WORD: Final = re.compile(r"(?<![\w.])\w++")
 _ASSIGNED: Final = re.compile(r"(?:\b(?:set|with)|,)\s++(\w++)\s*+=(?!=)")
 
@@ -70,14 +79,16 @@ def find_provided_uses(template: CompiledTemplate, channel: Channel) -> Provided
             plain = tag.replace(EXPANDED_FIRST_NAME, "person.name").replace(FIRST_NAME_FILTER, "person.name")
             code = _STRINGS.sub("''", plain)
             fields = _PROVIDED.findall(code)
-            read = {name for name, _ in fields}.union(*(aliases.get(one, ()) for one in _WORD.findall(code)))
-            named |= read
-            personal |= {name for name, field in fields if (name, field) not in _PRINTABLE}
-            if read and _LOOKS_INSIDE.search(code):
-                personal |= read
-            elif read:
-                aliases |= dict.fromkeys(_ASSIGNED.findall(code), read)
-    return ProvidedUses(frozenset(named), frozenset(personal - {"sender", MUTE_URL}))
+            named |= {name for name, _ in fields}
+            of_users = {(name, field) for name, field in fields if name not in {"sender", MUTE_URL}}
+            personal |= {name for name, _ in of_users - _PRINTABLE}
+            stand_ins = {name for name, _ in of_users | _FROM_EMAIL_SERVICE.intersection(fields)}
+            stand_ins.update(*(aliases.get(one, ()) for one in _WORD.findall(code)))
+            if stand_ins and _looks_inside(code):
+                personal |= stand_ins
+            elif stand_ins:
+                aliases |= dict.fromkeys(_ASSIGNED.findall(code), stand_ins)
+    return ProvidedUses(frozenset(named), frozenset(personal))
 
 
 def needs_user(template: CompiledTemplate, uses: ProvidedUses, trial: Trial) -> bool:
@@ -126,6 +137,12 @@ def run_trials(template: CompiledTemplate, trials: Sequence[Trial], seconds: flo
 def stand_in_sender(brand: Brand) -> dict[str, str | None]:
     """The variable `sender` for the default sender, whose address only the email service knows."""
     return default_sender_variable(brand, "Example", _ADDRESS)
+
+
+def _looks_inside(code: str) -> bool:
+    """Whether it can matter in a tag which name a user has, and not only whether they have one."""
+    applied = {name or called for name, called in _APPLIED.findall(code)}
+    return bool(_LOOKS_INSIDE.search(code) or applied - _JUST_PRINTING)
 
 
 def _list_stand_ins(
