@@ -110,6 +110,14 @@ async def test_language_of_the_request(send):
     assert (await send(None, variables, content=content, locale="de-AT"))["code"] == "missing_variable"
 
 
+async def test_language_of_the_recipient(send):
+    """A recipient who is named with a language is not refused for the needs of the default one."""
+    texts = {"en": "{{ order.total }} {{ order.tax }}", "de": "{{ order.total }}"}
+    content = {locale: {"email": {"subject": "Hi", "text": text}} for locale, text in texts.items()}
+    to = {"email": f"{uuid4().hex}@example.com", "locale": "de"}
+    assert "id" in await send(None, {"order": {"total": 5}}, content=content, user_id=None, to=to)
+
+
 async def test_every_channel(send):
     """A further channel is rendered too, and its result must be valid there."""
     content = {"en": {"email": {"subject": "Hi", "text": "Hi"}, "push": {"title": "Hi", "badge": "{{ n }}"}}}
