@@ -69,6 +69,9 @@ def test_switches_of_a_workspace_are_mutes() -> None:
     assert tidings.mutes(7).mutes == []
     with pytest.raises(Refused, match="without `topic`"):
         tidings.choose(7, topic="acme/", quiet_hours=[])
+    for call in (tidings.choose, tidings.choices):
+        with pytest.raises(Refused, match="such as `acme/`"):
+            call(7, topic="acme")
     with pytest.raises(Refused, match="`topic` has no value"):
         tidings.choose(7, topic=None, sms=False)
 

@@ -33,7 +33,7 @@ async def test_switch_applies_to_one_workspace(users, add_user):
     assert response.json()["categories"]["marketing"]["email"] is False
     assert contact["mutes"] == [{"topic": "acme/", "category": "marketing", "channel": "email"}]
     assert contact["preferences"]["categories"] == {}
-    off = [await switched_off(users, user_id, topic) for topic in ("acme/", "acme/doc:7", "acme2/")]
+    off = [await switched_off(users, user_id, topic) for topic in ("acme/", "acme/docs/", "acme2/")]
     assert off == [{("marketing", "email")}, {("marketing", "email")}, set()]
     await choose(users, user_id, marketing(email=True), **ACME)
     assert (await users.get(f"/users/{user_id}/mutes")).json()["mutes"] == []
@@ -97,3 +97,14 @@ async def test_choice_that_no_mute_can_store(users, add_user, patch, topic, fiel
     response = await choose(users, user_id, {"sms": False} | patch, topic=topic)
     assert (response.status_code, response.json()["errors"][0]["field"]) == (422, field)
     assert await switched_off(users, user_id) == set()
+
+
+async def test_workspace_without_its_slash(users, add_user):
+    """It would cover none of the workspace's topics, so reading and writing are refused."""
+    user_id = await add_user()
+    written = await choose(users, user_id, marketing(email=False), topic="acme")
+    read = await users.get(f"/users/{user_id}/choices", params={"topic": "acme"})
+    for response in (written, read):
+        assert response.status_code == 422
+        assert "such as `acme/`" in response.json()["errors"][0]["message"]
+    assert (await users.get(f"/users/{user_id}/mutes")).json()["mutes"] == []

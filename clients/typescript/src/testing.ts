@@ -106,6 +106,11 @@ class FakeTidings {
     const path = decodeURIComponent(call.path);
     this.calls.push({ method: call.method, path, body });
     if (this.#failure) throw this.#failure;
+    const topic = new URLSearchParams(call.query).get("topic");
+    if (topic && !topic.endsWith("/") && /\/(choices|preferences)$/.test(call.path)) {
+      const message = "Give a prefix, which ends with `/`, such as `acme/`. For a single topic, use `mute`";
+      throw invalidField("$.topic", message);
+    }
     const name = `${call.method} ${path}`;
     if (this.#responses.has(name)) return this.#responses.get(name);
     const response = this.#usual(call, body);

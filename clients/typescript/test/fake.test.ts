@@ -166,6 +166,8 @@ withFake("The fake stores the switches of a workspace as mutes", async () => {
   await tidings.choose(7, { sms: false, categories: { news: { email: false, push: false } } }, acme);
   await tidings.choose(7, { sms: true, categories: { news: { push: null } } }, acme);
   assert.deepEqual((await tidings.mutes(7)).mutes, [{ topic: "acme/", category: "news", channel: "email" }]);
+  await assert.rejects(tidings.choose(7, { sms: false }, { topic: "acme" }), /such as `acme\/`/);
+  await assert.rejects(tidings.choices(7, { topic: "acme" }), /such as `acme\/`/);
   await assert.rejects(tidings.choose(7, { quiet_hours: [] }, acme), /without `topic`/);
   await assert.rejects(tidings.choose(7, { sms: false }, { topic: undefined as never }), /`topic` has no value/);
 });

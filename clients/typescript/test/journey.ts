@@ -65,8 +65,8 @@ assert.ok(
 );
 await tidings.mute(name, topic);
 assert.equal((await tidings.mutes(name)).mutes[0]?.topic, topic);
-assert.equal((await tidings.choices(name, { topic })).preferences.email, false);
-assert.equal((await tidings.choose(name, { email: true }, { topic })).email, true);
+assert.equal((await tidings.choose(name, { email: false }, { topic: "acme/" })).email, false);
+assert.equal((await tidings.choices(name, { topic: "acme/" })).preferences.email, false);
 await tidings.unmute(name, topic);
 
 await tidings.call("PUT /v1/audiences/{audience_id}", { path: { audience_id: user.id }, body: { name } });

@@ -11,6 +11,13 @@ _FIELDS = ("topic", "category", "channel")
 _CHANNELS = get_args(Channel)
 
 
+def require_prefix(topic: str) -> None:
+    """Refuse the `topic` of a user's switches unless it is a prefix, as the gateway does."""
+    if not topic.endswith("/"):
+        message = "Give a prefix, which ends with `/`, such as `acme/`. For a single topic, use `mute`"
+        raise invalid_field("$.topic", message)
+
+
 class FakeMutes:
     """Mutes in memory, by the `external_id` of their user, or a guest's `id`."""
 
@@ -30,7 +37,7 @@ class FakeMutes:
             self._mutes[user_id].pop(tuple(map(mute.get, _FIELDS)), None)
 
     def choose(self, user_id: str, topic: str, patch: Mapping[str, Any]) -> None:
-        """Store the switches for a topic."""
+        """Store the switches for a prefix."""
         for name in patch.keys() & {"quiet_hours", "frequency_caps"}:
             raise invalid_field(
                 f"$.{name}", "This applies to all topics. Send it in a request without `topic`"

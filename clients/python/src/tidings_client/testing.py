@@ -18,7 +18,7 @@ from tidings_client.batches import of_whole_batch
 from tidings_client.calls import Upload, make_call
 from tidings_client.configuration import Target
 from tidings_client.errors import Problem, Refused, Unavailable, invalid_field, missing_category
-from tidings_client.fake_mutes import FakeMutes
+from tidings_client.fake_mutes import FakeMutes, require_prefix
 from tidings_client.fake_replacements import FakeReplacements
 from tidings_client.fake_templates import FakeTemplates
 from tidings_client.fake_users import FakeUsers
@@ -108,10 +108,13 @@ class FakeTidings:
             self.calls.append(call)
             if failure := self._failure:
                 raise failure[0](failure[1])
+            parameters = dict(parse_qsl(query))
+            if path.endswith(("/choices", "/preferences")) and "topic" in parameters:
+                require_prefix(parameters["topic"])
             if (method, call.path) in self._responses:
                 response = self._responses[method, call.path]
             else:
-                response = self._build_default_response(kind, call, path, dict(parse_qsl(query)))
+                response = self._build_default_response(kind, call, path, parameters)
             return msgspec.json.decode(msgspec.json.encode(response), type=kind)
 
     def _build_default_response(

@@ -11,7 +11,6 @@ from msgspec import convert, to_builtins
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.scopes import Scope
-from tidings.contracts.topics import TopicOrPrefix
 from tidings.contracts.users import (
     Category,
     CategoryChoicePatch,
@@ -37,7 +36,7 @@ from tidings.users.preferences.effects import check_switches, implied_choices, u
 from tidings.users.preferences.rules import patched
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.topics import switches
-from tidings.users.topics.api import validate_topic
+from tidings.users.topics.api import validate_workspace
 from tidings.users.topics.store import MuteStore
 from tidings.users.validation import refuse
 
@@ -62,7 +61,7 @@ By = Annotated[
 ]
 TopicOfSwitches = Annotated[
     str | None,
-    QueryParameter(description="Change the switches only for this topic, or for a prefix such as `acme/`"),
+    QueryParameter(description="Change the switches only for the topics with this prefix, such as `acme/`"),
 ]
 
 
@@ -169,7 +168,7 @@ def _check_change_in_topic(
     if_match: str | None,
 ) -> None:
     refuse_test_key(caller)
-    validate_topic("topic", topic, TopicOrPrefix)
+    validate_workspace(topic)
     if if_match is not None:
         raise invalid_field("$.topic", "The switches of a topic have no `ETag`. Leave out `If-Match`")
     refuse(list(switches.find_faults(patch, categories)))

@@ -83,7 +83,7 @@ async def change_followers(
     the users in `remove` are cancelled.
     """
     check_member_changes(data)
-    return await follower_store.change(validate_topic("topic", topic, Topic), data, actor=request.user.owner)
+    return await follower_store.change(_validate_topic("topic", topic, Topic), data, actor=request.user.owner)
 
 
 @routes.get(
@@ -96,7 +96,7 @@ async def list_followers(
     topic: TopicInPath, follower_store: Store, cursor: Cursor = None, limit: PageSize = 50
 ) -> Followers:
     """Lists the followers by id, including those who have muted the topic."""
-    name = validate_topic("topic", topic, Topic)
+    name = _validate_topic("topic", topic, Topic)
     found = await follower_store.followers(name, after=position_of(cursor), limit=limit + 1)
     page, next_cursor = page_of(found, limit, attrgetter("user_id"))
     return Followers(followers=page, next_cursor=next_cursor)
@@ -213,7 +213,7 @@ async def read_participants(data: JSONBody[ParticipantQuery], follower_store: St
     return await follower_store.participants(data)
 
 
-def validate_topic(field: str, name: str, kind: object) -> str:
+def _validate_topic(field: str, name: str, kind: object) -> str:
     """Check a name from a path or a query against its `kind`, `Topic` or `TopicOrPrefix`."""
     try:
         msgspec.convert(name, kind)
@@ -226,14 +226,22 @@ def validate_topic(field: str, name: str, kind: object) -> str:
     return name
 
 
+def validate_workspace(name: str) -> str:
+    """Check the `topic` of a user's switches. Without its final `/`, it would cover no topic below it."""
+    if not is_prefix(_validate_topic("topic", name, TopicOrPrefix)):
+        message = "Give a prefix, which ends with `/`, such as `acme/`. For a single topic, use `mute`"
+        raise invalid_field("$.topic", message)
+    return name
+
+
 def _name_in(topic: str | None, prefix: str | None) -> str | None:
     if prefix is None:
-        return None if topic is None else validate_topic("topic", topic, TopicOrPrefix)
+        return None if topic is None else _validate_topic("topic", topic, TopicOrPrefix)
     if topic is not None:
         raise invalid_field("$.prefix", "Use either `topic` or `prefix`")
     if not is_prefix(prefix):
         raise invalid_field("$.prefix", "A prefix ends with `/`, so that `team:4/` does not cover `team:42/`")
-    return validate_topic("prefix", prefix, TopicOrPrefix)
+    return _validate_topic("prefix", prefix, TopicOrPrefix)
 
 
 def _without_effect(changes: MuteChanges, categories: Mapping[str, Category]) -> Iterator[FieldFault]:

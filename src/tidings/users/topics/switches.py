@@ -1,4 +1,4 @@
-"""A user's switches for one topic or prefix, such as a workspace. Mutes store them."""
+"""A user's switches for one prefix of topics, such as a workspace. Mutes store them."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
@@ -27,7 +27,7 @@ _FOR_ALL_TOPICS = "This applies to all topics. Send it in a request without `top
 def preferences_in(
     topic: str, contact: Contact, categories: Collection[Category], key_senders: Sequence[str]
 ) -> Preferences:
-    """The user's preferences, with every switch as it takes effect for a topic or a prefix."""
+    """The user's preferences, with every switch as it takes effect below a prefix."""
 
     def is_on(category: Category | None, channel: Channel) -> bool:
         sender = choose_sender(None, category.sender if category else None, key_senders).id

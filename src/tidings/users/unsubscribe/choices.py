@@ -7,7 +7,6 @@ from litestar.params import QueryParameter
 
 from tidings.contracts.base import LONGEST_TAG
 from tidings.contracts.codes import Channel
-from tidings.contracts.topics import TopicOrPrefix
 from tidings.contracts.users import Preferences
 from tidings.contracts.users.choices import Choices
 from tidings.kit.http.examples import example_of
@@ -16,7 +15,7 @@ from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.users.categories.api import EXAMPLE as MARKETING
 from tidings.users.people.api import UserInPath
 from tidings.users.people.store import UserStore
-from tidings.users.topics.api import validate_topic
+from tidings.users.topics.api import validate_workspace
 from tidings.users.unsubscribe.preference_centre import PreferenceCentre
 
 EXAMPLE = Choices(
@@ -30,7 +29,7 @@ IncludeObstacles = Annotated[bool, QueryParameter(description="Also return `obst
 TopicOfSwitches = Annotated[
     str | None,
     QueryParameter(
-        description="Return each switch as it takes effect for this topic, or a prefix such as `acme/`"
+        description="Return each switch as it takes effect for the topics with this prefix, such as `acme/`"
     ),
 ]
 
@@ -64,5 +63,5 @@ async def read_choices(
         accepted,
         request.user.senders,
         include_obstacles=include_obstacles,
-        topic=None if topic is None else validate_topic("topic", topic, TopicOrPrefix),
+        topic=None if topic is None else validate_workspace(topic),
     )
