@@ -191,6 +191,51 @@ async def test_one_click_without_a_mute_stops_the_category(
     assert preferences["categories"]["marketing"]["email"] is False
 
 
+async def click(browser: httpx.AsyncClient, user_id: str, address: str) -> None:
+    """Unsubscribe in a mail program from a workspace's email."""
+    link = unsubscribe_path(SERVICE_SECRET, UUID(user_id), "marketing", topic=TOPIC, address=address)
+    assert (await browser.post(link, data=ONE_CLICK)).status_code == 200
+
+
+async def is_stopped(users: httpx.AsyncClient, user_id: str) -> bool:
+    """Whether the emails of `click` are off for a user."""
+    contact = (await users.get(f"/users/{user_id}/contact")).json()
+    opted_out = contact["preferences"]["categories"].get("marketing", {}).get("email") is False
+    return opted_out or NARROW in contact["mutes"]
+
+
+@pytest.mark.parametrize("clicking", ["account", "guest"])
+async def test_one_click_at_a_shared_address(users, browser, add_user, clicking):
+    """It stops both an account and the guest at its unconfirmed address."""
+    address = f"{uuid4().hex}@example.com"
+    both = {"guest": await add_user(email=address)}
+    both["account"] = await add_user(email=address, external_id=uuid4().hex)
+    await click(browser, both[clicking], address)
+    assert [await is_stopped(users, one) for one in both.values()] == [True, True]
+
+
+async def test_one_click_at_a_former_address(users, browser, add_user):
+    """It holds at the address that got the email."""
+    address = f"{uuid4().hex}@example.com"
+    await click(browser, await add_user(external_id=uuid4().hex), address)
+    assert await is_stopped(users, await add_user(email=address))
+
+
+@pytest.mark.parametrize("is_undone", [False, True])
+async def test_one_click_outlives_a_merge_and_an_erasure(users, browser, add_user, is_undone):
+    """The address keeps it as an opt-out, unless it was undone. The application's mutes are forgotten."""
+    address = f"{uuid4().hex}@example.com"
+    first = await add_user(email=address, external_id=uuid4().hex)
+    second = await add_user(external_id=uuid4().hex)
+    await click(browser, first, address)
+    if is_undone:
+        await change(users, first, remove=[NARROW])
+        await change(users, first, add=[NARROW])
+    assert (await users.post(f"/users/{second}/merge", json={"from": first})).is_success
+    assert (await users.delete(f"/users/{second}")).is_success
+    assert await is_stopped(users, await add_user(email=address)) is not is_undone
+
+
 @pytest.mark.parametrize("mute", [NARROW, {"topic": "acme/"}])
 async def test_unsubscribe_page_shows_a_muted_workspace(
     users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser, mute: dict

@@ -221,6 +221,7 @@ CREATE TABLE mutes (
     topic text NOT NULL COLLATE pg_catalog."C",
     category text NOT NULL COLLATE pg_catalog."C",
     channel text NOT NULL COLLATE pg_catalog."C",
+    unsubscribed_address bytea,
     CONSTRAINT mutes_pkey PRIMARY KEY (user_id, topic, category, channel)
 );
 

@@ -129,7 +129,7 @@ def _merge_choices(user: User, other: User) -> None:
         user.switches[switch] = is_on and user.switches.get(switch, True)
     for category, every in other.every.items():
         user.every[category] = user.every.get(category) or every
-    user.mutes |= other.mutes
+    user.mutes = other.mutes | user.mutes
     user.follows |= other.follows
     user.quiet = user.quiet or other.quiet
     user.cap = user.cap or other.cap
@@ -166,6 +166,9 @@ def erase(world: World, user: User) -> None:
     world.consent.end_switches(user)
     with world.consent.following(user):
         pass  # The opt-outs stay with the user's addresses.
+    for mute, address in user.mutes.items():
+        if address:
+            world.consent.opt_out_address(address, Switch("email", mute.category))
     for one in world.users:
         one.erased |= one.remaining is user
     world.cancel(world.of(user))

@@ -72,7 +72,8 @@ class User:
     """The hours by which the user's clock is ahead of UTC."""
     switches: dict[Switch, bool] = field(default_factory=dict)
     """The preferences. If the recipient turns a switch off, that is an opt-out instead."""
-    mutes: set[Muting] = field(default_factory=set)
+    mutes: dict[Muting, Place | None] = field(default_factory=dict)
+    """Each has the address whose mail program asked for it, if one did."""
     follows: set[str] = field(default_factory=set)
     quiet: Quiet | None = None
     cap: FrequencyCap | None = None

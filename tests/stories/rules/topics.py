@@ -41,6 +41,11 @@ TOPICS = [
         *[Send("m", topic="acme/a"), Erase("ada"), Unsubscribe("ada"), Store("ada"), Send("n", topic="b/a")],
     ),
     story(
+        "one click outlives an erasure",
+        *[Send("m", topic="acme/a"), Unsubscribe("ada"), Erase("ada")],
+        *[Store("ada"), Send("n", topic="acme/a")],
+    ),
+    story(
         "a removal from a topic",
         *on_topics("acme/a", "acme/ab", "acme/a/b", at="night", to=BOTH),
         Remove("ada", "acme/a"),

@@ -145,8 +145,10 @@ class Unsubscribe(Step):
     def apply(self, world):
         email = self._email(world)
         switch = Switch("email", email.category)
-        if email.link_is_for_user and email.workspace and not email.user.remaining.erased:
-            email.user.remaining.mutes.add(Muting(email.workspace, "email", email.category))
+        user = email.user.remaining
+        holders = [one for one in world.stored_users if email.arrival.place in one.places]
+        if email.link_is_for_user and email.workspace and holders == [user]:
+            user.mutes[Muting(email.workspace, "email", email.category)] = email.arrival.place
         elif email.link_is_for_user:
             world.consent.opt_out(email.user, switch, email.arrival.place)
         else:
@@ -208,7 +210,7 @@ class Mute(Step):
 
     def apply(self, world):
         mutes = world.user(self.who).mutes
-        (mutes.discard if self.undo else mutes.add)(Muting(self.topic, self.channel, self.category))
+        (mutes.pop if self.undo else mutes.setdefault)(Muting(self.topic, self.channel, self.category), None)
 
 
 class Follow(Step):

@@ -291,17 +291,17 @@ class PreferenceCentre:
         Raises:
             Gone: the user has been erased.
         """
-        if visit.workspace is None or visit.category is None:
+        address = visit.address or visit.contact.email
+        if visit.workspace is None or visit.category is None or address is None:
             return False
         mutes = [
             Mute(topic=visit.workspace, category=one.id, channel=visit.channel)
             for one in (visit.category, *visit.successors)
         ]
         try:
-            await self.change_mutes(visit, MuteChanges(add=mutes))
+            return await self.mute_store.add_for_address(visit.user.id, mutes, address, actor=RECIPIENT)
         except Conflict:
             return False
-        return True
 
     async def resume(self, visit: RecipientVisit) -> RecipientVisit:
         """Turn the messages that the link is about on again, for recipients who stopped them by mistake."""
