@@ -4,8 +4,6 @@ With a URL, it also waits until that responds with success, or the service has e
 """
 
 import os
-import select
-import signal
 import subprocess
 import sys
 import time
@@ -13,14 +11,17 @@ from contextlib import suppress
 from pathlib import Path
 from urllib.request import urlopen
 
+import psutil
+
 home, config, service = Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3]
 started = home / f"{service}.pid"
 
 if started.exists():
-    with suppress(ProcessLookupError):
-        process = os.pidfd_open(int(started.read_text()))
-        signal.pidfd_send_signal(process, signal.SIGTERM)
-        select.select([process], [], [])
+    with suppress(psutil.NoSuchProcess):
+        process = psutil.Process(int(started.read_text()))
+        process.terminate()
+        while process.status() != psutil.STATUS_ZOMBIE:
+            time.sleep(0.05)
 
 settings = dict(line.split("=", 1) for line in (config / "tidings.env").read_text().splitlines())
 secrets = {f"TIDINGS_{file.name.upper()}_FILE": str(file) for file in (config / "secrets").iterdir()}

@@ -50,7 +50,9 @@ def test_dependencies() -> None:
 def test_dependencies_are_used() -> None:
     """The source imports every dependency or starts its server."""
     source = "\n".join(path.read_text("utf-8") for path in (ROOT / "src").rglob("*.py"))
-    used = set(re.findall(r'^\s*(?:import|from) (\w+)|find_in_wheel\("(\w+)"', source, re.MULTILINE))
+    used = set(
+        re.findall(r'^\s*(?:lazy )?(?:import|from) (\w+)|find_in_wheel\("(\w+)"', source, re.MULTILINE)
+    )
     packages = packages_distributions()
     found = {name for modules in used for module in modules for name in packages.get(module, ())}
     assert _dependencies() - {name.lower().replace("_", "-") for name in found} == set()
