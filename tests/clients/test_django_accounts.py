@@ -20,7 +20,10 @@ from tidings_client import Unavailable, tidings
 from tidings_client.django.accounts import delete_account, identify
 from tidings_client.testing import FakeTidings, fake_tidings
 
-pytestmark = pytest.mark.expensive
+pytestmark = [
+    pytest.mark.expensive,
+    pytest.mark.filterwarnings("ignore:The default argument for algorithm in salted_hmac"),  # allauth's call
+]
 
 APPLICATION = "tidings_client.django.accounts"
 PASSWORD = "a long password"

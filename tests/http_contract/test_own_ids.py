@@ -39,6 +39,12 @@ NOT_USERS = {
     "GET /v1/templates/{template_id}/diff from",  # a version
     "GET /v1/templates/{template_id}/diff to",  # a version
     "POST /v1/templates/{template_id}/test to",  # an address, which needs no user
+    "PATCH /v1/broadcasts/{broadcast_id} from",  # this and the next are `email.from`
+    *(
+        f"POST /v1/{path} from"
+        for path in ("notifications", "notifications/dry-run", "schedules", "broadcasts")
+    ),
+    *(f"POST /v1/broadcasts/{path} from" for path in ("dry-run", "dry-runs", "test")),
     *(
         f"POST {path}/mutes {name}"
         for path in ("/v1/inbox", "/v1/users/{user_id}")

@@ -104,7 +104,6 @@ async def choose_recipients(database):
     due = [DueRecipient(user_id, address=user_id)]
     async with database.transaction() as connection:
         await recipients.peek_due(connection, BROADCAST, limit=5)
-        await recipients.find_recipients_without_details(connection, BROADCAST, [user_id])
         await recipients.take_due(connection, BROADCAST, limit=5, round_number=1)
         await addresses.deduplicate_addresses(connection, BROADCAST, due, {user_id: UUID(int=1)})
         await addresses.release_unused_addresses(connection, BROADCAST, {id_of(SENT): UUID(int=2)})

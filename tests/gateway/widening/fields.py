@@ -32,8 +32,8 @@ def _optional_in(kind: inspect.Type, path: Path) -> Iterator[str]:
         case inspect.StructType() if not _is_whole(path):
             for field in kind.fields:
                 if field.name not in getattr(kind.cls, "undescribed", ()):
-                    yield from [] if field.required else [name_of((*path, field.name))]
-                    yield from _optional_in(field.type, (*path, field.name))
+                    yield from [] if field.required else [name_of((*path, field.encode_name))]
+                    yield from _optional_in(field.type, (*path, field.encode_name))
 
 
 def _is_whole(path: Path) -> bool:

@@ -91,7 +91,9 @@ class Shop:
         query = "select message from notifications where request_id = $1 and status <> 'suppressed'"
         messages = [json.loads(row["message"]) for row in await self.admin.fetch(query, key)]
         copies = [(one.get("email") or {}).get(name, []) for one in messages for name in ("cc", "bcc")]
-        return {one["user_id"] for one in messages}.union(*copies)
+        # No worker runs here, which would suppress these.
+        unmuted = [one for one in messages if not (one["user_id"] == self.muted and one.get("topic"))]
+        return {one["user_id"] for one in unmuted}.union(*copies)
 
     async def reach_by_schedule(self, body: Body) -> set | None:
         """The recipient of a schedule."""

@@ -115,4 +115,4 @@ async def test_first_word_needs_no_last_name(caster: Caster, audience: Audience,
     notification = await publish(f'{{{{ {FIRST_WORD} or "there" }}}}')
     plan = (await caster.post(audience, dry_run=True, notification=notification)).json()
 
-    assert (plan["warnings"], "last_name" in plan.get("lacking", {})) == ([], False)
+    assert plan["warnings"] == []

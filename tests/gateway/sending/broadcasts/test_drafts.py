@@ -447,7 +447,7 @@ async def test_the_diagnosis_leaves_hidden_templates_out(ada, boss, world):
     secret = {"type": "object", "properties": {"code": {"type": "string", "writeOnly": True}}}
     drafts = [await ada.create(), await ada.create()]
     await ada.publish(drafts[0], unmarked)
-    await ada.publish(drafts[1], source("{{ code }}") | {"schema": secret})
+    await ada.publish(drafts[1], source("{{ code }}") | {"schema": secret, "category": "security"})
     await boss.do("PUT", "/v1/partials/postal-address", {"source": "5 Mill Lane"})
 
     async def mentions(text):

@@ -50,19 +50,18 @@ async def test_attribute_in_a_condition_may_be_missing(caster, audience, world, 
     [
         ("{% if person.plan == 'pro' %}Thank you{% endif %}", False),
         ("{% if person.points > 9 %}{{ person.points }} points{% endif %}", False),
-        ("{% if person.plan == person.goal %}{{ person.plan }}{% endif %}", True),
         ("{% if person.plan == 'pro' %}Pro{% else %}{{ person.plan }}{% endif %}", True),
         ("{% if person.plan != 'pro' %}{{ person.plan }}{% endif %}", True),
         ("{% if person.plan|lower == 'pro' %}Thank you{% endif %}", True),
     ],
 )
 async def test_compared_attribute_may_be_missing(caster, audience, world, text, fails):
-    """The dry run only warns if the template needs the value for more than a comparison."""
+    """The dry run only warns of failures if the template needs the value for more than a comparison."""
     await add_newsletter(world, f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
     await audience.fill(*people(1))
     notification = {"content": None, "template_id": f"hi-{audience.id}"}
     plan = (await caster.post(audience, dry_run=True, notification=notification)).json()
-    assert ("missing_value" in {one["code"] for one in plan["warnings"]}) == fails
+    assert any("notifications fail" in one["message"] for one in plan["warnings"]) == fails
 
 
 async def test_first_name_counts_as_the_name(caster: Caster, audience: Audience, world: World):

@@ -16,6 +16,8 @@ from tidings.rendering.faults import Fault
 from tidings.rendering.schemas.secrets import secret_paths
 from tidings.rendering.trials import Trial
 
+MAX_TRIED_LOCALE: Final = 200
+"""The library of languages calls itself for each subtag, so a longer tag could fail a whole batch."""
 BATCH_SECONDS: Final = 0.8
 """How long the trials of one batch may take. Workers find the mistakes in the rest."""
 TURN_SECONDS: Final = 0.002
@@ -75,6 +77,8 @@ class RenderTrials:
         Raises:
             Unprocessable: `missing_variable` or `render_failed`.
         """
+        if locale and len(locale) > MAX_TRIED_LOCALE:
+            return
         needs_sender = "sender" in template.provided and "sender" not in variables
         sender = await find_sender(cached=True) if needs_sender else {}
         if sender is None:

@@ -247,7 +247,7 @@ def missing_value_warnings(
                 f"`person.{name}`, so their notifications fail or show a placeholder such as NULL"
             )
             advice = f'Give it a default: `person.{name} | default("…")`'
-        elif count == recipients and name not in NULLABLE:
+        elif count == recipients and name not in {*NULLABLE, "last_name"}:  # these are spelt correctly
             problem = f"No recipient has a value for `person.{name}`, so all get the default"
             advice = "Check its spelling"
         else:
