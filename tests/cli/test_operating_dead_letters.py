@@ -18,7 +18,7 @@ from support.stack import Stack
 
 pytestmark = pytest.mark.journey
 
-FAULTY = {"subject": "{{ count }} new", "text": "You have {{ count }} in your {{ person.plan }} plan."}
+FAULTY = {"subject": "{{ count }} new", "text": "You have {{ count }} in {{ plan|default(person.plan) }}."}
 CORRECTED = {"subject": "{{ count }} new", "text": "You have {{ count }}."}
 
 
@@ -140,11 +140,13 @@ async def test_editing_and_replaying_one(operator: Operator) -> None:
     """The edit is shown beside the original, and a single ID prints the new notification's id."""
     await operator.die(1)
     (letter,) = await operator.listed()
-    shown = await operator.run("edit", letter["id"], "--variables", '{"count": 2}', "--locale", "user")
+    shown = await operator.run(
+        "edit", letter["id"], "--variables", '{"count": 2, "plan": "Pro"}', "--locale", "user"
+    )
     assert "edits for a replay" in shown
     made = (await operator.run("replay", letter["id"])).strip()
     assert (await operator.stack.wait_settled(made))["status"] == "sent"
-    assert (await operator.stack.inbox())[0]["subject"] == "3 new"
+    assert (await operator.stack.inbox())[0]["subject"] == "2 new"
     assert "[replayed] [edited]" in await operator.run("list", "--template", operator.template_id)
     assert "already_replayed" in await operator.run("replay", letter["id"], fails=True)
 

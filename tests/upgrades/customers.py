@@ -117,7 +117,11 @@ class Customers:
         return {
             "is_merged": user["id"] != user_id,
             "is_confirmed": any((user.get("confirmed") or {}).values()),
-            "history": Counter((one["channel"], one["template_id"], one["status"]) for one in history),
+            "history": Counter(
+                (one["channel"], one["template_id"], one["status"])
+                for one in history
+                if one.get("reason") != "topic_muted"  # 1.x keeps no record of these
+            ),
             "inbox": sorted(one["title"] for one in inbox),
         }
 

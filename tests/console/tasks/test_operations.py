@@ -30,7 +30,9 @@ async def broken(tidings):
     """A template that needs an attribute which the user lacks, and two dead letters because of it."""
     name = f"tea-{uuid4().hex[:8]}"
     await tidings.authoring.create(
-        NewTemplate(id=name, category="general", content=content("<p>Your {{ person.blend }}</p>"))
+        NewTemplate(
+            id=name, category="general", content=content("<p>Your {{ cups or person.usual_cups }} cups</p>")
+        )
     )
     ada = await tidings.users.add(NewUser(name=f"Ada {name}", email=f"{name}@example.com"))
     email = NewNotification(
