@@ -30,7 +30,7 @@ async def test_marketing_to_an_imported_list(stack):
     """Customers who said no to text messages in a shop get no marketing on their phone."""
     audience = f"{stack.gateway}/v1/audiences/{(name := f'list-{secrets.token_hex(4)}')}"
     (await stack.http.put(audience, json={"name": name})).raise_for_status()
-    rows = [f"{british()},{choice}" for choice in ("yes", "no", "no", "")]
+    rows = [f"{british()},{choice}" for choice in ("yes", "no", "no", "yes")]
     imported = await stack.http.post(
         f"{stack.gateway}/v1/users/import",
         params={"audience": name},

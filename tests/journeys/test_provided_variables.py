@@ -103,7 +103,8 @@ async def test_event_with_the_channels_of_its_template(stack, call, ada, bo, tem
 
     link = (await stack.http.get(f"{stack.simulator}/api/inbox/{email['id']}")).json()["text"].strip()
     assert (await stack.http.post(link)).is_success
-    assert (await call("/notifications", event | {"request_id": str(uuid4())}))["recipients"] == 0
+    muted = await call("/notifications", event | {"request_id": str(uuid4()), "channel": "email"})
+    assert (await stack.wait_settled(muted["id"]))["reason"] == "topic_muted"
 
     await call(f"/users/{bo}", method="DELETE")
     content = await call(f"/notifications/{accepted['id']}/content", method="GET")
