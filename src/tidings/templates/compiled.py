@@ -1,6 +1,5 @@
 """Templates over HTTP, in the form in which gateways and workers render them."""
 
-
 import msgspec
 from litestar import Response
 from litestar.di import NamedDependency
