@@ -18,7 +18,7 @@ from tidings.rendering.trials import Trial
 
 MAX_TRIED_LOCALE: Final = 200
 """The library of languages calls itself for each subtag, so a longer tag could fail a whole batch."""
-BATCH_SECONDS: Final = 0.8
+BATCH_SECONDS: Final = 0.5
 """How long the trials of one batch may take. Workers find the mistakes in the rest."""
 TURN_SECONDS: Final = 0.002
 """How long a batch renders before other requests can run."""
