@@ -62,7 +62,7 @@ async def test_links_of_the_demo(stack: Stack, plays: list[dict[str, Any]]) -> N
         "newsletter code": "demo-code",
         "newsletter newsletters": "demo-newsletter",
         "outage one": "demo-order",
-        "mistake causes": "order.total",
+        "mistake causes": "person.points",
         "mistake template": "demo-order",
         "mistake email": "Your order B-",
         "question search": "mia.berger@demo.example",
