@@ -65,7 +65,7 @@ def send(template, values):
 @pytest.mark.expensive
 @pytest.mark.parametrize("templates", [60, pytest.param(1_000, marks=pytest.mark.long)])
 def test_requests_are_sent_as_before(tmp_path_factory, templates):
-    """That holds for the stored version and after publishing it again, except for `urlencode` of nothing."""
+    """That holds for the stored version and after publishing it again, except for the changelog's breaks."""
     random = Random(getrandbits(32))  # noqa: S311 - test data
     cases = [generate_case(random) for _ in range(templates)]
     earlier = subprocess.run(
@@ -86,6 +86,8 @@ def test_requests_are_sent_as_before(tmp_path_factory, templates):
             for template in (stored, published) if email else ():
                 sent = send(template, values)
                 is_corrected = "|urlencode" in str(written) and "undefined" in str(sent)
+                # A list in a loop is required, even behind a test of one of its items.
+                is_corrected |= template is published and sent == ["items"] and "items[0]" in str(written)
                 assert sent == email or is_corrected, f"{written} with {values}"
                 compared += sent == email
     assert compared > 10 * templates

@@ -131,6 +131,8 @@ def _merge_choices(user: User, other: User) -> None:
         user.every[category] = user.every.get(category) or every
     user.mutes = other.mutes | user.mutes
     user.follows |= other.follows
+    if not user.has_zone:
+        user.zone, user.has_zone = other.zone, other.has_zone
     user.quiet = user.quiet or other.quiet
     user.cap = user.cap or other.cap
     user.is_subscriber |= other.is_subscriber

@@ -69,6 +69,8 @@ class User:
     places: set[Place]
     erased: bool = False
     zone: int = 0
+    has_zone: bool = False
+    """Without one, the default applies, and a merge fills the gap."""
     """The hours by which the user's clock is ahead of UTC."""
     switches: dict[Switch, bool] = field(default_factory=dict)
     """The preferences. If the recipient turns a switch off, that is an opt-out instead."""

@@ -49,6 +49,7 @@ class Store(Step):
     def apply(self, world):
         user = world.store(self.person, self._places(world))
         user.zone = self.zone
+        user.has_zone = True
         if self.confirmed:
             _confirm(world, user, user.places)
 
