@@ -13,7 +13,7 @@ import httpx
 import msgspec
 import pytest
 
-from delivery.outside import emails_to
+from delivery.outside import emails_to, misbehave
 from delivery.situations import no_address
 from gateway.conftest import NewBody
 from gateway.email_service import EmailService, Followed
@@ -387,3 +387,24 @@ async def test_confidential_is_refused_for_templates(
     """A template marks its own secret variables."""
     response = await caller.post("/v1/notifications", json=coded | {"confidential": True})
     assert (response.status_code, response.json()["errors"][0]["field"]) == (422, "$.confidential")
+
+
+@pytest.mark.parametrize("is_inline", [False, True])
+async def test_repeat_has_the_edits_of_the_dead_letter(
+    *, caller, outside, body, plain, address, explained, is_inline
+):
+    """Each repeat sends what was corrected, never the email that has failed."""
+    await misbehave(
+        outside, {"smtp_code": 550, "text": "5.6.0 Content rejected", "stage": "data", "match": address}
+    )
+    failed = await sent_id(caller, explained, plain if is_inline else body)
+    letter = (await explained(caller, failed, lambda found: found["dead_letter_id"]))["dead_letter_id"]
+    (await outside.http.delete("/api/faults")).raise_for_status()
+    edit = {"variables": {"name": "Corrected"}}
+    if is_inline:
+        edit = {"content": {"email": {"subject": SUBJECT, "text": "Corrected"}}}
+    (await caller.patch(f"/v1/dead-letters/{letter}", json=edit)).raise_for_status()
+    for _ in range(2):
+        repeat = (await caller.post(f"/v1/notifications/{failed}/repeat")).raise_for_status()
+        await explained(caller, repeat.json()["id"], lambda found: found["settled"])
+    assert ["Corrected" in one["text"] for one in await arrived(outside, address)] == [True, True]

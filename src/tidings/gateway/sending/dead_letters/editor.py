@@ -8,7 +8,6 @@ import msgspec
 from msgspec import UNSET
 
 from tidings.contracts.broadcast_drafts import draft_id_of
-from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.dead_letters import DeadLetterEdits, DeadLetterPatch
 from tidings.contracts.expiry import expiring_at
 from tidings.contracts.messages import DeliveryMessage, decode_message
@@ -24,15 +23,14 @@ from tidings.gateway.sending.accept.fingerprints import encode_storable
 from tidings.gateway.sending.accept.inline_content import edited_content
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.stored_messages import revalidate_message
-from tidings.gateway.sending.broadcasts.corrections.repeating import Edited
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, StoredDeadLetter
+from tidings.gateway.sending.resend.preparer import NO_EDITS, apply_edits
 from tidings.kit.errors import Conflict, Forbidden, Unprocessable, invalid_field
 from tidings.kit.formats.datetimes import storable_time
 from tidings.kit.http.resources import Resource
 from tidings.kit.security.auth import Principal
 
 DEAD_LETTER = Resource("dead letter", code="unknown_dead_letter")
-NO_EDITS = DeadLetterEdits()
 
 
 def original_message_of(letter: StoredDeadLetter) -> DeliveryMessage:
@@ -65,25 +63,10 @@ def edited_message_of(letter: StoredDeadLetter) -> DeliveryMessage:
             f"{letter.summary.redacted_at:%Y-%m-%d}. Send a new notification"
         )
         raise Unprocessable(message, code="redacted_dead_letter")
-    edited = msgspec.structs.asdict(letter.edits or NO_EDITS)
-    changes = {name: value for name, value in edited.items() if value is not UNSET}
-    newest = {} if letter.summary.broadcast_id else {"template_version": None}
-    edited_message = msgspec.structs.replace(original_message_of(letter), **newest | changes)
-    return expiring_at(edited_message, changes["expires_at"]) if "expires_at" in changes else edited_message
-
-
-def edited_part(letter: StoredDeadLetter) -> Edited | None:
-    """Tell a replay which part of a dead letter was edited.
-
-    Returns "person" if the recipient's details in the template variable `person` changed, and "text" for any
-    other edit. None if there are no edits, or only a new expiry.
-    """
-    if msgspec.structs.replace(letter.edits or NO_EDITS, expires_at=UNSET) == NO_EDITS:
-        return None
-    is_same = edited_message_of(letter).variables.get(PERSON) == original_message_of(letter).variables.get(
-        PERSON
-    )
-    return "text" if is_same else "person"
+    message = original_message_of(letter)
+    if not letter.summary.broadcast_id:
+        message = msgspec.structs.replace(message, template_version=None)
+    return apply_edits(message, letter.edits or NO_EDITS)
 
 
 class DeadLetterEditor:

@@ -90,7 +90,8 @@ async def repeat_notification(
 ) -> Response[Repeated]:
     """Sends a notification again as a new one, which is validated and counts towards your rate limits.
 
-    With an `Idempotency-Key`, it is safe to send the request again.
+    It gets the edits that were saved in its dead letter. With an `Idempotency-Key`, it is safe to send the
+    request again.
     """
     wanted = data or NewRepeat()
     repeated = await resender.repeat(notification_id, wanted, request.user, usage_of(request))

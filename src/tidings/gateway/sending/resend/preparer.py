@@ -10,8 +10,11 @@ from uuid import UUID
 import msgspec
 from msgspec.structs import replace
 
+from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
+from tidings.contracts.dead_letters import DeadLetterEdits
+from tidings.contracts.expiry import expiring_at
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.users import Contact
 from tidings.contracts.users.consent import SECURITY
@@ -42,6 +45,8 @@ RESEND_CONFLICTS = (
     "`broadcast_ended`, `redacted_broadcast`, `broadcast_paused`, `warm_up_used` or `broadcast_changed`: "
     "The broadcast of the notification rejects it. `removed_from_topic`: No event of the digest is left"
 )
+
+NO_EDITS = DeadLetterEdits()
 
 _TO_CURRENT = suggest("to_current_address", "true", "set `to_current_address` to true")
 _TO_ORIGINAL = suggest("to_current_address", "false", "set `to_current_address` to false")
@@ -150,6 +155,26 @@ class ResendPreparer:
         if contact is None or _has_lost_address(contact, message.channel, message.address):
             raise _secret_address_error()
         return message
+
+
+def apply_edits(message: DeliveryMessage, edits: DeadLetterEdits) -> DeliveryMessage:
+    """The message with the edits that were saved in its dead letter."""
+    edited = msgspec.structs.asdict(edits)
+    changes = {name: value for name, value in edited.items() if value is not msgspec.UNSET}
+    message = replace(message, **changes)
+    return expiring_at(message, changes["expires_at"]) if "expires_at" in changes else message
+
+
+def edited_part(message: DeliveryMessage, edits: DeadLetterEdits) -> Edited | None:
+    """The part of a message that the edits of its dead letter change.
+
+    Returns "person" if the recipient's details in the template variable `person` changed, and "text" for any
+    other edit. None if there are no edits, or only a new expiry.
+    """
+    if replace(edits, expires_at=msgspec.UNSET) == NO_EDITS:
+        return None
+    is_same = apply_edits(message, edits).variables.get(PERSON) == message.variables.get(PERSON)
+    return "text" if is_same else "person"
 
 
 def _has_lost_address(contact: Contact | None, channel: Channel, address: str) -> bool:

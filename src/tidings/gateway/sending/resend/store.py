@@ -7,6 +7,7 @@ from uuid import UUID
 import msgspec
 
 from tidings.contracts.codes import Status
+from tidings.contracts.dead_letters import DeadLetterEdits
 from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.history.texts import find_readable
 from tidings.gateway.notifications.storage.attachments import has_all_files
@@ -49,6 +50,10 @@ class ResendStore(SqlStore):
         row = await self._database.fetchrow(_READ, notification_id, only_tests)
         return None if row is None else msgspec.convert(dict(row), StoredNotification)
 
+    async def read_edits(self, notification_id: UUID) -> DeadLetterEdits:
+        """The edits that were saved in the notification's dead letter; empty if there are none."""
+        return DeadLetterEdits.from_stored(await self._database.fetchval(_EDITS, notification_id) or {})
+
     async def is_readable(self, notification_id: UUID, reader: Principal) -> bool:
         """Whether the reader may read the text of a notification."""
         return bool(await find_readable(self._database, reader, [notification_id]))
@@ -79,6 +84,9 @@ _READ = f"""
 select {WHOLE_MESSAGE.format(row="n")} as message, owner, status, redacted_at,
     broadcast_of(id) as broadcast_id, {RECIPIENT.format(row="n")} ->> 'address' as address
 from notifications n where id = $1 and (not $2::boolean or (message ->> 'sandbox')::boolean)
+"""
+_EDITS = """
+select edits from dead_letters where notification_id = $1 and edits is not null order by id desc limit 1
 """
 _LINK = """
 update dead_letters
