@@ -1,10 +1,10 @@
 """The email backend that sends each message to Tidings immediately, and the base of all backends."""
 
 import logging
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cache
-from typing import Any, cast
+from typing import Any, NamedTuple, cast
 from uuid import UUID
 
 from django.core import mail
@@ -18,7 +18,17 @@ from tidings_client.errors import TidingsError
 from tidings_client.options import NewNotification, Options
 from tidings_client.sync import Tidings, tidings
 
+MAX_GROUP_CHARS = 1_000_000
+"""Messages share a request until their texts have this size, so that it ends in time on a slow network."""
+
 _log = logging.getLogger("tidings_client")
+
+
+class _Outgoing(NamedTuple):
+    """A message, and its email with the idempotency key that every attempt uses."""
+
+    message: EmailMessage
+    email: NewNotification
 
 
 class TidingsBackend(BaseEmailBackend):
@@ -68,18 +78,65 @@ class EmailBackend(TidingsBackend):
         Raises:
             TidingsError: a message was not sent, unless the backend should `fail_silently`.
         """
-        count = 0
         accepted: list[UUID | None] = []
-        for message in email_messages:
-            with self._one_message():
-                count += self._send_message(message, accepted)
-        sent = SentCount(count)
+        groups = self._group_messages(email_messages)
+        sent = SentCount(sum(self._send_group(group, accepted) for group in groups))
         sent.id = next(iter(accepted), None)
         return sent
 
-    def _send_message(self, message: EmailMessage, accepted: list[UUID | None]) -> bool:
+    def _group_messages(self, messages: Iterable[EmailMessage]) -> Iterator[list[_Outgoing]]:
+        """The messages in their order, in groups that can share a request. A group may be empty."""
+        group: list[_Outgoing] = []
+        chars = 0
+        try:
+            for message in messages:
+                with self._one_message():
+                    email = email_of(message, self.options)
+                    is_alone = self._needs_own_request(message, email)
+                    if is_alone or len(group) == parts.MAX_TOGETHER or chars >= MAX_GROUP_CHARS:
+                        yield group
+                        group = []
+                        chars = 0
+                    if is_alone:
+                        yield [_Outgoing(message, email)]
+                    else:
+                        group.append(_Outgoing(message, email))
+                        chars += len(email.get("text") or "") + len(email.get("html") or "")
+        except Exception:
+            yield group  # As with a mail server, the messages before an unreadable one are sent.
+            raise
+        yield group
+
+    def _needs_own_request(self, message: EmailMessage, email: NewNotification) -> bool:
+        """Whether a message has several recipients or files, or a key that may refer to another message."""
+        options = options_of(message, self.options)
+        has_key = any(map(options.get, ("request_id", "dedupe_key", "replace_key")))
+        return has_key or len(parts.recipients_of(email)) != 1 or bool(email["email"]["attachments"])
+
+    def _send_group(self, group: list[_Outgoing], accepted: list[UUID | None]) -> int:
+        """Send messages in one request, and count them. After an error, each gets its own result.
+
+        The keys stay the same, so nothing is sent twice if only the response was lost.
+        """
+        if len(group) > 1:
+            try:
+                accepted += parts.send_together([one.email for one in group], self.client())
+            except TidingsError as error:
+                if parts.is_about_recipient(error):  # Most of the others can still share requests.
+                    half = len(group) // 2
+                    return self._send_group(group[:half], accepted) + self._send_group(group[half:], accepted)
+            else:
+                return len(group)
+        count = 0
+        for message, email in group:
+            with self._one_message():
+                count += self._send_message(message, email, accepted)
+        return count
+
+    def _send_message(
+        self, message: EmailMessage, email: NewNotification, accepted: list[UUID | None]
+    ) -> bool:
         """Send a message, and add an id for each of its parts to `accepted`."""
-        email = email_of(message, self.options)
         waiting, is_sent = parts.parts_of(email), False
         key = str(options_of(message, self.options).get("request_id") or email["request_id"])
         if key != email["request_id"] and parts.is_used(key, self.client()):

@@ -107,6 +107,16 @@ def _send_part(part: NewNotification, tidings: Tidings) -> UUID | None:
     return next((item.id for item in batch.items), None)
 
 
+def send_together(emails: list[NewNotification], tidings: Tidings) -> list[UUID | None]:
+    """Send emails that have one recipient each in one request: all of them, or none. Returns their ids.
+
+    Raises:
+        TidingsError: the gateway rejects one of them, or is not responding.
+    """
+    notifications = [selection.apply(email, tidings) for email in emails]
+    return [item.id for item in tidings.send_many(notifications, all_or_nothing=True).items]
+
+
 def is_about_recipient(error: TidingsError) -> bool:
     """Whether other recipients can get the email despite this error."""
     return _rejected_index(error) is not None or error.problem.limit == "recipient"
