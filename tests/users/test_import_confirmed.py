@@ -406,3 +406,24 @@ async def test_leaver_at_a_former_address_gets_a_warning(users, means, query):
         await imported(users, f"external_id,email\n{name},{address}\n", **query)
     result = await tried_and_imported(users, f"email\n{old}\n", means=means, category="marketing")
     assert result["adjustments"] == {"missed_opt_outs": 1}
+
+
+async def test_new_confirmed_account_is_written_once(users, connection):
+    """An import stores the confirmations with the account, and they merge its guest as a later one would."""
+    name = uuid4().hex
+    address = fresh_address()
+    (guest,) = await ids_of(users, address)
+    other = f"{name}-2,{fresh_address().upper()},{fresh_phone()}"
+    await imported(users, f"external_id,email,phone\n{name},{address},\n{other}", confirmed=True)
+    assert (await person(users, name))["merged_ids"] == [guest]
+    assert (await person(users, f"{name}-2"))["confirmed"] == {"email": True, "phone": True}
+    # A trigger fills `set_at` at the first update.
+    assert await connection.fetchval("select set_at is null from users where external_id = $1", f"{name}-2")
+
+
+async def test_new_account_confirms_only_the_address_of_its_confirmed_line(users):
+    """If two lines give a new account its addresses, each says only whether its own is confirmed."""
+    name = uuid4().hex
+    lines = f"{name},{fresh_address()},,yes\n{name},,{fresh_phone()},no"
+    await imported(users, f"external_id,email,phone,confirmed\n{lines}")
+    assert (await person(users, name))["confirmed"] == {"email": True, "phone": False}
