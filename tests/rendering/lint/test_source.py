@@ -182,3 +182,14 @@ def test_names_with_combining_marks() -> None:
     """A name in a script such as Devanagari is one variable."""
     reader = TemplateReader(text("{{ नाम }} {{ ग्राहक.पता }} {{ ชื่อ|default('') }}"))
     assert reader.paths_without_default() == {Channel.EMAIL: {("ग्राहक", "पता"), ("नाम",)}}
+
+
+def test_readers_of_one_source_do_not_affect_each_other() -> None:
+    """Readers share the analysis of a source, but not their partials or their samples."""
+    content = text('{{ order.number }} {% include "footer" %}')
+    first = TemplateReader(content, {"footer": "{{ shop }}"})
+    assert first.used_variables() == {"order", "shop"}
+    first.sample({})["order"]["number"] = "changed"
+    second = TemplateReader(content, {"footer": "{{ team }}"})
+    assert second.used_variables() == {"order", "team"}
+    assert second.sample({})["order"] == {"number": 3}

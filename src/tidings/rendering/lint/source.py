@@ -1,7 +1,8 @@
 """Reads the sources of templates: their errors, their variables, and mistakes that still compile."""
 
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import lru_cache
 from typing import Any, NamedTuple, overload
 
 from tidings.contracts.codes import Channel
@@ -82,7 +83,7 @@ class TemplateReader:
 
     def __init__(self, content: Mapping[str, Local], partials: Mapping[str, str] | None = None) -> None:
         self._partials = partials or {}
-        self._known: dict[str, list[VariableUse]] = {}
+        self._known: dict[str, Sequence[VariableUse]] = {}
         self._fields = [
             _Field(
                 locale=locale,
@@ -265,16 +266,10 @@ class TemplateReader:
         for source in (*(field.source for field in self._fields), *self._partials.values()):
             yield from self._variable_uses(source)
 
-    def _variable_uses(self, source: str) -> list[VariableUse]:
+    def _variable_uses(self, source: str) -> Sequence[VariableUse]:
         """Every use of a variable in a source; none if the source does not compile."""
         if source not in self._known:
-            plain = normalize_source(source, markup=False)
-            try:  # tags can only be found in linear time if all are closed
-                Engine().compile(plain, html=False)
-            except EngineError:
-                self._known[source] = []
-            else:
-                self._known[source] = find_variable_uses(plain)
+            self._known[source] = _find_uses(source)
         return self._known[source]
 
     def _paths_without_default_in(self, source: str) -> set[Path]:
@@ -357,6 +352,17 @@ def field_path(locale: str, channel: Channel, field: str) -> str:
 def uses_partials(source: str) -> bool:
     """Whether a template source loads other templates (partials) while it is rendered."""
     return _USES_PARTIAL.search(source) is not None
+
+
+@lru_cache(maxsize=32)
+def _find_uses(source: str) -> Sequence[VariableUse]:
+    """Parse a source once for the many readers of a publication or a preview. They share the result."""
+    plain = normalize_source(source, markup=False)
+    try:  # tags can only be found in linear time if all are closed
+        Engine().compile(plain, html=False)
+    except EngineError:
+        return ()
+    return find_variable_uses(plain)
 
 
 def _is_used_as_provided_object(name: str, uses: Collection[VariableUse]) -> bool:
