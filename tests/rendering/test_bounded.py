@@ -1,5 +1,6 @@
 """Templates and values that take too much time or memory do not stop a worker."""
 
+import asyncio
 from collections.abc import AsyncIterator, Callable
 
 import pytest
@@ -152,3 +153,45 @@ async def test_size_of_values_takes_no_steps(renderer: BoundedRenderer, make_ema
     template = make_email(text="{% for row in rows if row in rows %}{{ row }} {% endfor %}")
     rendered = await renderer.render(RenderedEmail, template, {"rows": list(range(2_000))}, (), {})
     assert len(rendered.text.split()) == 2_000
+
+
+@pytest.mark.parametrize("paragraphs", [1, 1_000], ids=["short", "long"])
+async def test_only_equal_html_shares_its_text(renderer: BoundedRenderer, paragraphs: int) -> None:
+    """Equal HTML is converted once, and HTML that differs in one character gets its own text."""
+    pages = ["<p>Your order</p>" * paragraphs + f"<p>Code {code}</p>" for code in (1, 2, 1)]
+    first, second, third = await asyncio.gather(*map(renderer.text_of, pages))
+    assert (first[-7:], second[-7:]) == ("Code 1\n", "Code 2\n")
+    assert third is first
+
+
+async def test_text_outlives_a_cancelled_email(renderer: BoundedRenderer) -> None:
+    """If the email that has started a conversion is cancelled, the others still get the text."""
+    html = "<p>Cancelled</p>" * 1_000
+    first, second = (asyncio.create_task(renderer.text_of(html)) for _ in range(2))
+    await asyncio.sleep(0)
+    first.cancel()
+    assert (await second).startswith("Cancelled\n")
+
+
+async def test_failed_conversion_is_tried_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    """If no process can start, the next email with the same HTML does not inherit the error."""
+    html = "<p>Again</p>" * 1_000
+    async with open_renderer() as opened:
+        with monkeypatch.context() as broken:
+            broken.setenv("PYTHONHOME", "/nonexistent")
+            with pytest.raises((OSError, asyncio.IncompleteReadError)):
+                await opened.text_of(html)
+        assert (await opened.text_of(html)).startswith("Again\n")
+
+
+async def test_text_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A text may contain a secret, so a timer drops it even if no other email follows."""
+    timers = []
+    async with open_renderer() as opened:
+        with monkeypatch.context() as clock:
+            clock.setattr(asyncio.get_running_loop(), "call_later", lambda *timer: timers.append(timer))
+            text = await opened.text_of("<p>Code 123456</p>")
+        ((seconds, forget),) = timers
+        assert seconds <= 10
+        forget()
+        assert await opened.text_of("<p>Code 123456</p>") is not text

@@ -87,11 +87,7 @@ class BoundedRenderer:
             # Python considers 1 and true equal, but their JSON differs.
             key = (kind, template.id, template.version, *locales, values)
             if key not in self._latest:
-                self._latest[key] = self._renderer.render(kind, template, variables, locales, extra)
-                if len(self._latest) == 1:
-                    asyncio.get_running_loop().call_later(KEPT_SECONDS, self._latest.clear)
-                if len(self._latest) > KEPT_MESSAGES:
-                    self._latest.popitem(last=False)
+                self._keep_briefly(key, self._renderer.render(kind, template, variables, locales, extra))
             return cast("M | None", self._latest[key])
         try:
             return await self._pool.run(_render_in_subprocess, kind, template, variables, locales, extra)
@@ -130,10 +126,30 @@ class BoundedRenderer:
             return None
 
     async def text_of(self, html: str) -> str | None:
-        """Convert rendered HTML to plain text; None if that takes too much time or memory."""
+        """Convert rendered HTML to plain text; None if that takes too much time or memory.
+
+        The recipients of a batch or an event often get the same HTML. They share one conversion.
+        """
+        key = (html,)
+        if key not in self._latest:
+            self._keep_briefly(key, asyncio.create_task(self._convert_html(html)))
+        return await asyncio.shield(cast("asyncio.Task[str | None]", self._latest[key]))
+
+    async def _convert_html(self, html: str) -> str | None:
         if len(html) <= SHORT_HTML:
             return text_from_rendered_html(html)
-        return await self.run_limited(text_from_rendered_html, html)
+        try:
+            return await self.run_limited(text_from_rendered_html, html)
+        except Exception:
+            self._latest.pop((html,), None)  # The next email tries again.
+            raise
+
+    def _keep_briefly(self, key: tuple[object, ...], result: object) -> None:
+        self._latest[key] = result
+        if len(self._latest) == 1:
+            asyncio.get_running_loop().call_later(KEPT_SECONDS, self._latest.clear)
+        if len(self._latest) > KEPT_MESSAGES:
+            self._latest.popitem(last=False)
 
     def _cached_profile(self, template: CompiledTemplate, channel: Channel) -> _RenderProfile:
         """The template's `_RenderProfile` for a channel, which is computed once for each version."""

@@ -51,15 +51,13 @@ def text_from_html(html: str) -> tuple[str, bool]:
     """
     at = 0
     html = _FIRST_BREAK.sub(r"\1", html)  # as browsers do
-    sheets = (
-        (piece.text for piece in scan_markup(html) if is_style_sheet(piece))
-        if "<style" in html.lower()
-        else ()
-    )
+    pieces = list(scan_markup(html))
+    sheets = (piece.text for piece in pieces if is_style_sheet(piece))
     # In finished HTML, the braces of the rules have become entities.
     converter = _HtmlConverter(StyleSheet(sheet.replace("&#123;", "{ ") for sheet in sheets))
-    for piece in scan_markup(html):
-        converter.handle_text(html[at : piece.begin])
+    for piece in pieces:
+        if at < piece.begin:
+            converter.handle_text(html[at : piece.begin])
         if piece.kind == "tag":
             converter.handle_template_tag(html[piece.begin : piece.end])
         elif piece.kind == "start":

@@ -2,8 +2,9 @@
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
 from typing import Literal
+
+import msgspec
 
 from tidings.rendering.syntax.tags import TAG, TAGS
 
@@ -16,7 +17,7 @@ def name_set(words: str) -> frozenset[str]:
 VOID = name_set("area base br col embed hr img input link meta source track wbr")
 """Elements that have no end tag."""
 
-_VALUE = rf"\"(?:{TAG}|[^\"])*+(?:\"|\Z)|'(?:{TAG}|[^'])*+(?:'|\Z)"
+_VALUE = rf"\"(?:[^\"{{]++|{TAG}|\{{)*+(?:\"|\Z)|'(?:[^'{{]++|{TAG}|\{{)*+(?:'|\Z)"
 # Every alternative also ends at the end of the source, so that an unclosed piece is read only once.
 _PIECE = re.compile(
     rf"(?P<tag>{TAG})"
@@ -38,8 +39,7 @@ _UNESCAPED = re.compile(
 Kind = Literal["tag", "comment", "raw", "start", "end"]
 
 
-@dataclass(frozen=True, slots=True)
-class Piece:
+class Piece(msgspec.Struct, frozen=True):
     """A template tag, a comment or doctype, a start tag, an end tag, or an element without markup (`raw`).
 
     `name` is the element's name in lower case, `head` the text between the name and `>`, and `text` the
@@ -57,12 +57,12 @@ class Piece:
     def attributes(self) -> Iterator[Attribute]:
         """The attributes. Template tags between them count as attributes without a name."""
         for found in _ATTRIBUTE.finditer(self.head):
-            begin, end = (self.head_begin + position for position in found.span())
+            begin = self.head_begin + found.start()
+            end = self.head_begin + found.end()
             yield Attribute((found["name"] or "").lower(), found["value"] or "", begin, end)
 
 
-@dataclass(frozen=True, slots=True)
-class Attribute:
+class Attribute(msgspec.Struct, frozen=True):
     """An attribute as it is written; `value` includes the quotation marks."""
 
     name: str
