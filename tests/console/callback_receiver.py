@@ -1,5 +1,6 @@
 """A server that receives callbacks."""
 
+import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -14,10 +15,13 @@ class Receiver:
         self.url = url
         self.got = Counter()
         self.answers = 200
+        self.responds = asyncio.Event()
+        self.responds.set()
 
     async def take(self, request):
         """Respond to a callback."""
         self.got[request.headers["webhook-id"]] += 1
+        await self.responds.wait()
         return web.Response(status=self.answers, text="no backend" if self.answers != 200 else "ok")
 
 
@@ -31,4 +35,5 @@ async def callback_receiver(port: int) -> AsyncIterator[Receiver]:
     await runner.setup()
     await web.TCPSite(runner, "127.0.0.1", port).start()
     yield receiver
+    receiver.responds.set()
     await runner.cleanup()

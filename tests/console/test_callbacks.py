@@ -1,8 +1,10 @@
 """Callback endpoints in the console, during and after an outage of an endpoint."""
 
+import re
 from uuid import UUID
 
 import pytest
+from playwright.async_api import expect
 
 from support.polling import eventually
 from tidings.client.sdk import Tidings
@@ -90,6 +92,51 @@ async def test_a_stopped_endpoint_is_resumed(stack, page, receiver, tidings):
     await tidings.callbacks.delete(endpoint.id)
 
 
+@pytest.mark.long
+async def test_pages_warn_until_an_event_is_delivered(stack, page, check, receiver, tidings):
+    """An endpoint responds with 410. No page calls it healthy, also after Resume, until it is repaired."""
+    endpoint = await tidings.callbacks.create(NewCallbackEndpoint(url=receiver.url))
+    own_page = f"/callbacks/{endpoint.id}"
+    await page.goto("/callbacks")
+    await page.get_by_text("Deliveries are confirmed for 0 of 1 endpoint.").wait_for()
+    await page.goto(own_page)
+    await page.get_by_text("No event has been delivered since this endpoint was added.").wait_for()
+    receiver.answers = 410
+    await stack.accept()
+    await page.get_by_role("button", name="Resume endpoint").wait_for()  # without a reload
+    await check()
+    await page.goto("/callbacks")
+    await page.get_by_text(f"{endpoint.host} was disabled by Tidings.").wait_for()
+    await page.goto("/")
+    await page.get_by_text(f"{endpoint.host}: It responded with 410 Gone").wait_for()
+
+    await page.goto(own_page)
+    await page.get_by_role("button", name="Resume endpoint").click()
+    await page.locator(".badge", has_text="Failing").wait_for()
+    await page.get_by_role("button", name="Send 1 again").click()
+    await page.get_by_role("button", name="Resume endpoint").wait_for()
+    await expect(page.locator(".note[role=status]")).to_have_text("0 of 1 event delivered.")
+
+    receiver.answers = 200
+    await page.get_by_role("button", name="Resume endpoint").click()
+    await page.get_by_role("button", name="Send 1 again").click()
+    await page.get_by_text("The event was delivered.").wait_for()
+    await page.goto("/callbacks")
+    await page.get_by_text("All endpoints are healthy.").wait_for()
+    await tidings.callbacks.delete(endpoint.id)
+
+
+@pytest.mark.long
+async def test_test_event_for_a_hanging_receiver(page, receiver, tidings):
+    """The console waits longer than the gateway, and shows its result."""
+    endpoint = await tidings.callbacks.create(NewCallbackEndpoint(url=receiver.url))
+    receiver.responds.clear()
+    await page.goto(f"/callbacks/{endpoint.id}")
+    await page.get_by_role("button", name="Send a test event").click()
+    await page.get_by_text(re.compile(r"was not delivered\. 127\.0\.0\.1\S* did not answer")).wait_for()
+    await tidings.callbacks.delete(endpoint.id)
+
+
 def test_count_of_undelivered_events():
     """Counts are exact up to the API's limit, and the page says if there are more."""
     assert undone(CallbackBacklog(pending=3, waiting=0, failed=0, missed=0)) is None
@@ -101,4 +148,5 @@ def test_count_of_undelivered_events():
     many = CallbackBacklog(pending=5_000, waiting=0, failed=7, missed=5_000)
     assert undone(many) == "all"
     assert "more than 5,000 missed while the endpoint was stopped" in not_taken(many)
-    assert (arrived(10, few), arrived(9_000, many)) == (8, None)
+    assert (arrived(10, few), arrived(9_000, many)) == (6, None)
+    assert arrived(4, CallbackBacklog(pending=0, waiting=0, failed=1, missed=3)) == 0

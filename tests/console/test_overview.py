@@ -245,7 +245,7 @@ def test_problems_link_to_the_right_page():
         created_at=NOON,
         updated_at=NOON,
     )
-    suspended = replace(endpoint, status=EndpointStatus.SUSPENDED, failing_since=NOON)
+    suspended = replace(endpoint, status=EndpointStatus.SUSPENDED, status_because="It always failed")
     needs = [
         *of_diagnosis(diagnosis),
         *of_dead_letters(DeadLetterGroups(groups=[*unreachable, group], more=True), most=3),
@@ -258,7 +258,7 @@ def test_problems_link_to_the_right_page():
         ("1,117 dead letters", "/dead-letters?group=5f0c2e9a41b7", "All delivery attempts failed"),
         ("12 dead letters", "/dead-letters", "These users have no address or device for the channel"),
         ("Dead letters with other causes", "/dead-letters", ""),
-        ("A callback endpoint was suspended after failing for days", "/callbacks", "https://crm.example.com"),
+        ("A callback endpoint was suspended by Tidings", "/callbacks", "crm.example.com: It always failed"),
     ]
     assert [need.technical for need in needs if need.technical] == [
         "The broker is not usable: <ConnectionError: (111)>. Start it",

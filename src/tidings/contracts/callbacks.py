@@ -1,8 +1,10 @@
 """Callbacks: the events that are sent to callers' endpoints, and the settings of endpoints."""
 
+from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
-from typing import Annotated, Any
+from typing import Annotated, Any, Final
+from urllib.parse import urlsplit
 from uuid import UUID
 
 from msgspec import UNSET, Meta, UnsetType, field
@@ -13,6 +15,10 @@ from tidings.contracts.changes import DestinationNews
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import RecordedRecipient
 from tidings.contracts.replies import Reply
+from tidings.contracts.stored_details import ENDPOINT_GONE
+
+ENDPOINT_SUBJECT: Final = "callback endpoint "
+"""The doctor's finding about a failing endpoint has this subject, followed by the host."""
 
 
 class EventType(StrEnum):
@@ -54,6 +60,28 @@ class EndpointStatus(StrEnum):
     """By its owner, or because the endpoint responded with 410 Gone."""
     SUSPENDED = "suspended"
     """Because it has been failing for days."""
+
+
+class EndpointState(StrEnum):
+    """Whether events reach an endpoint."""
+
+    HEALTHY = "healthy"
+    """It has accepted an event since it was last changed, and that was the last attempt."""
+    UNCONFIRMED = "unconfirmed"
+    FAILING = "failing"
+    STOPPED = "stopped"
+    """Tidings has suspended or disabled it because of its responses."""
+    OFF = "off"
+    """A person has disabled it, or revoked its API key."""
+
+
+@dataclass(frozen=True, slots=True)
+class EndpointHealth:
+    """The verdict on an endpoint. Only a problem, `failing` or `stopped`, has a start in `since`."""
+
+    state: EndpointState
+    cause: str | None = None
+    since: datetime | None = None
 
 
 class DeliveryStatus(StrEnum):
@@ -157,9 +185,9 @@ class CallbackEndpointPatch(Incoming, frozen=True, kw_only=True):
 class CallbackEndpoint(Outgoing, frozen=True, kw_only=True):
     """A callback endpoint without its secret.
 
-    `failures` counts the failed attempts in a row, and `failing_since` is the time of the first. `owner` is
-    the API key whose notifications the events are about. `last_attempt` is the last attempt to send the
-    newest event.
+    `failures` counts the failed attempts in a row. `failing_since` is the time of the first, until an event
+    is delivered or the URL changes. `owner` is the API key whose notifications the events are about.
+    `last_attempt` is the last attempt to send the newest event.
     """
 
     id: UUID
@@ -177,6 +205,27 @@ class CallbackEndpoint(Outgoing, frozen=True, kw_only=True):
     last_attempt: CallbackAttempt | None = None
     created_at: datetime
     updated_at: datetime
+
+    @property
+    def host(self) -> str:
+        """The name of the endpoint in messages. The rest of its URL may contain a token."""
+        return urlsplit(self.url).netloc
+
+    @property
+    def health(self) -> EndpointHealth:
+        """The state, cause and start that the console, the doctor and the metrics all show."""
+        if self.status is EndpointStatus.SUSPENDED or self.status_because == ENDPOINT_GONE:
+            since = self.failing_since or self.updated_at
+            return EndpointHealth(EndpointState.STOPPED, self.status_because, since)
+        if self.status is EndpointStatus.DISABLED:
+            return EndpointHealth(EndpointState.OFF, self.status_because)
+        last = self.last_attempt
+        if self.failing_since:
+            cause = (last and last.error) or "It does not accept its events"
+            return EndpointHealth(EndpointState.FAILING, cause, self.failing_since)
+        if last is None or last.at < self.updated_at:
+            return EndpointHealth(EndpointState.UNCONFIRMED)
+        return EndpointHealth(EndpointState.UNCONFIRMED if last.error else EndpointState.HEALTHY, last.error)
 
 
 class CallbackEndpointWithSecret(CallbackEndpoint, frozen=True, kw_only=True):

@@ -20,6 +20,8 @@ SENT_AGAIN: Final = "[sent again: "
 """Begins a remark at the end of the detail of a send that may be a duplicate."""
 TAKEN: Final = "taken"
 """The result of a call that the provider has accepted."""
+ENDPOINT_GONE: Final = "It responded with 410 Gone"
+"""The `status_because` of a callback endpoint that Tidings has disabled."""
 
 _VERSION: Final = ", version "
 _FROM: Final = "from "

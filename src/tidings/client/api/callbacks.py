@@ -85,7 +85,8 @@ class CallbacksClient(HttpClient):
 
     async def test(self, endpoint_id: UUID) -> CallbackTest:
         """Send a test event now and return the endpoint's response."""
-        return (await self._http.call("POST", f"{PATH}/{endpoint_id}/test")).read(CallbackTest)
+        # The gateway can wait for the endpoint for up to a minute.
+        return (await self._http.call("POST", f"{PATH}/{endpoint_id}/test", longer=7)).read(CallbackTest)
 
     async def recover(self, endpoint_id: UUID, *, since: datetime) -> Recovered:
         """Send the failed, missed and pending events since then now. Call again while there are `more`."""

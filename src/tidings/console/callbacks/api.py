@@ -4,6 +4,7 @@ import asyncio
 from contextlib import suppress
 from datetime import datetime
 from typing import Any, Final
+from urllib.parse import urlencode
 from uuid import UUID
 
 import msgspec
@@ -35,10 +36,11 @@ routes = Routes("/callbacks")
 @routes.get()
 async def endpoints(context: SignedIn) -> Response[str]:
     """All endpoints that the person may see."""
-    page = await context.tidings.callbacks.find().page(cursor=context.query.get("cursor"))
+    cursor = context.query.get("cursor")
+    page = await context.tidings.callbacks.find().page(cursor=cursor)
     return context.render(
         "callbacks/endpoints.html",
-        answer=words.summarise_endpoints(page.endpoints),
+        answer=words.summarise_endpoints(page.endpoints, whole=not (cursor or page.next_cursor)),
         endpoints=[{"of": one, "mark": words.mark_of_endpoint(one)} for one in page.endpoints],
         older=page.next_cursor and f"/callbacks?cursor={page.next_cursor}",
     )
@@ -73,15 +75,13 @@ async def recover(endpoint_id: FromPath[str], context: SignedIn) -> Response[Any
     since = _parse_since(form.text("since"), context)
     if isinstance(since, str):
         return await _endpoint_page(its_id, context, fault=since)
-    if since is None:
-        since = (await context.tidings.callbacks.read(its_id)).created_at
+    since = since or (await context.tidings.callbacks.read(its_id)).created_at
     recovered = await context.tidings.callbacks.recover(its_id, since=since)
     count = (form.number("count") or 0) + recovered.recovered
+    typed = form.text("since")
     if recovered.more:
-        return context.render(
-            "callbacks/recovering.html", endpoint_id=its_id, since=since.isoformat(), count=count
-        )
-    return redirect(f"/callbacks/{its_id}?again={count}")
+        return context.render("callbacks/recovering.html", endpoint_id=its_id, since=typed, count=count)
+    return redirect(f"/callbacks/{its_id}?{urlencode({'again': count, 'since': typed})}")
 
 
 @routes.get("/{endpoint_id:str}/{delivery_id:str}")
@@ -99,7 +99,7 @@ async def delivery(
         one=found,
         body=indented(found.body),
         mark=words.mark_of_delivery(found),
-        next_at=words.next_attempt(found),
+        next_at=words.next_attempt(found, to),
         endpoint=to,
     )
 
@@ -141,7 +141,7 @@ async def _endpoint_page(
         endpoint=found,
         mark=words.mark_of_endpoint(found),
         deliveries=[
-            {"of": one, "mark": words.mark_of_delivery(one), "next_at": words.next_attempt(one)}
+            {"of": one, "mark": words.mark_of_delivery(one), "next_at": words.next_attempt(one, found)}
             for one in deliveries.deliveries
         ],
         older=deliveries.next_cursor

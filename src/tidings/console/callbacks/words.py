@@ -3,14 +3,14 @@
 from collections.abc import Sequence
 from datetime import datetime
 from typing import Final
-from urllib.parse import urlsplit
 
-from tidings.console.layout.words import MARKS, WAITING, StateLabel
+from tidings.console.layout.words import MARKS, WAITING, StateLabel, plural
 from tidings.contracts.callbacks import (
     CallbackBacklog,
     CallbackDelivery,
     CallbackEndpoint,
     DeliveryStatus,
+    EndpointState,
     EndpointStatus,
 )
 from tidings.contracts.codes import Status
@@ -25,6 +25,12 @@ DELIVERY_MARKS: Final = {
     DeliveryStatus.MISSED: StateLabel("Missed", "⊘", "off"),
 }
 WAITS: Final = MARKS[Status.RETRYING]
+_ENDPOINT_MARKS: Final = {
+    EndpointState.HEALTHY: StateLabel("Healthy", "✓", "good"),
+    EndpointState.UNCONFIRMED: StateLabel("Not confirmed", "○", "open"),
+    EndpointState.FAILING: StateLabel("Failing", "↻", "late"),
+    EndpointState.OFF: StateLabel("Disabled", "■", "off"),
+}
 
 
 def mark_of_delivery(delivery: CallbackDelivery) -> StateLabel:
@@ -33,22 +39,16 @@ def mark_of_delivery(delivery: CallbackDelivery) -> StateLabel:
     return DELIVERY_MARKS[delivery.status]
 
 
-def next_attempt(delivery: CallbackDelivery) -> datetime | None:
+def next_attempt(delivery: CallbackDelivery, endpoint: CallbackEndpoint) -> datetime | None:
     """The time of the next attempt. None if the event only waits for the endpoint."""
     at = delivery.next_attempt_at
-    return at if at and at > now() else None
+    return at if at and at > now() and endpoint.status is EndpointStatus.ACTIVE else None
 
 
 def mark_of_endpoint(endpoint: CallbackEndpoint) -> StateLabel:
-    if endpoint.status is EndpointStatus.SUSPENDED:
-        return StateLabel("Suspended", "✕", "bad")
-    if endpoint.status is EndpointStatus.DISABLED:
-        return StateLabel("Disabled", "■", "off")
-    if endpoint.failures:
-        return StateLabel("Failing", "↻", "late")
-    if endpoint.last_attempt:
-        return StateLabel("Healthy", "✓", "good")
-    return StateLabel("No events yet", "○", "open")
+    if endpoint.health.state is EndpointState.STOPPED:
+        return StateLabel(f"{endpoint.status.capitalize()} by Tidings", "✕", "bad")
+    return _ENDPOINT_MARKS[endpoint.health.state]
 
 
 def undone(backlog: CallbackBacklog) -> str | None:
@@ -60,8 +60,9 @@ def undone(backlog: CallbackBacklog) -> str | None:
 
 
 def arrived(again: int, backlog: CallbackBacklog) -> int | None:
-    """How many of the repeated events were delivered. None while there are too many to count."""
-    return None if backlog.pending >= MAX_COUNTED else max(0, again - backlog.pending)
+    """How many of the repeated events were delivered, at least. None while there are too many to count."""
+    counts = (backlog.pending, backlog.failed, backlog.missed)
+    return None if max(counts) >= MAX_COUNTED else max(0, again - sum(counts))
 
 
 def not_taken(backlog: CallbackBacklog) -> str:
@@ -81,11 +82,16 @@ def _format_count(count: int) -> str:
     return f"more than {MAX_COUNTED:,}" if count >= MAX_COUNTED else f"{count:,}"
 
 
-def summarise_endpoints(endpoints: Sequence[CallbackEndpoint]) -> str:
-    ill = [one for one in endpoints if mark_of_endpoint(one).tone in {"bad", "late"}]
+def summarise_endpoints(endpoints: Sequence[CallbackEndpoint], *, whole: bool) -> str:
+    """A sentence about a page of endpoints. `whole`: there are no other pages."""
+    ill = [one for one in endpoints if one.health.since]
     if not ill:
-        return "All endpoints are healthy."
+        healthy = sum(one.health.state is EndpointState.HEALTHY for one in endpoints)
+        if whole and healthy == len(endpoints):
+            return "All endpoints are healthy."
+        which = plural(len(endpoints), "endpoint") + ("" if whole else " on this page")
+        return f"Deliveries are confirmed for {healthy} of {which}."
     (first, *others) = ill
-    does = "is suspended" if first.status is EndpointStatus.SUSPENDED else "is failing"
+    does = f"was {first.status} by Tidings" if first.health.state is EndpointState.STOPPED else "is failing"
     more = f", and {len(others)} more {'needs' if len(others) == 1 else 'need'} attention" if others else ""
-    return f"{urlsplit(first.url).netloc} {does}{more}."
+    return f"{first.host} {does}{more}."

@@ -12,7 +12,7 @@ from tidings.console.layout.words import in_words, is_written, listed, plural
 from tidings.console.overview.spans import PERIODS
 from tidings.console.providers.rules import provider_mark
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
-from tidings.contracts.callbacks import CallbackEndpoint, EndpointStatus
+from tidings.contracts.callbacks import ENDPOINT_SUBJECT, CallbackEndpoint, EndpointState
 from tidings.contracts.channels import MISSING_ADDRESS
 from tidings.contracts.codes import Reason
 from tidings.contracts.dead_letters import DeadLetterGroups
@@ -45,8 +45,8 @@ MAX_NAMED: Final = 2
 class AttentionItem:
     """One problem with its link and details. `bad`: it is urgent. `count` is its number of dead letters.
 
-    `provider` names the provider that has the problem. `technical` is folded away, because it can quote
-    the error of a library or a server.
+    `provider` names the provider or endpoint that has the problem. `technical` is folded away, because it
+    can quote the error of a library or a server.
     """
 
     words: str
@@ -65,6 +65,10 @@ def of_diagnosis(diagnosis: Diagnosis) -> Iterable[AttentionItem]:
         if one.subject.startswith(PAUSED_SUBJECT):
             link = f"/broadcasts/{one.subject.removeprefix(PAUSED_SUBJECT)}"
             yield AttentionItem("A broadcast is paused", link=link, detail=one.detail, bad=False)
+        elif one.subject.startswith(ENDPOINT_SUBJECT):
+            yield AttentionItem(
+                f"The {one.subject} is failing", detail=one.detail, bad=False, provider=one.subject
+            )
         elif one.severity in {Severity.ERROR, Severity.WARNING}:
             is_technical = one.area in _TECHNICAL and one.subject != SHORTAGE_SUBJECT
             text = ". ".join(filter(None, (one.detail, one.remedy)))
@@ -158,15 +162,16 @@ def of_complaints(by_period: Mapping[str, Results]) -> Iterable[AttentionItem]:
 
 
 def of_endpoints(endpoints: Iterable[CallbackEndpoint]) -> Iterable[AttentionItem]:
-    """Callback endpoints that are failing or suspended."""
+    """Callback endpoints that are failing, or that Tidings has stopped."""
     for one in endpoints:
-        suspended = one.status is EndpointStatus.SUSPENDED
-        if suspended or (one.failing_since and one.status is EndpointStatus.ACTIVE):
-            words = (
-                "A callback endpoint was suspended after failing for days"
-                if suspended
-                else "A callback endpoint is failing"
-            )
+        health = one.health
+        if health.since:
+            is_stopped = health.state is EndpointState.STOPPED
             yield AttentionItem(
-                words, link="/callbacks", detail=one.url, since=one.failing_since, bad=suspended
+                f"A callback endpoint {f'was {one.status} by Tidings' if is_stopped else 'is failing'}",
+                link="/callbacks",
+                detail=f"{one.host}: {health.cause}",
+                since=health.since,
+                bad=is_stopped,
+                provider=ENDPOINT_SUBJECT + one.host,
             )

@@ -48,5 +48,7 @@ async def test_doctor_names_the_endpoint(open_own_gateway, hooks):
         await shop.send()
         assert codes(await admin.http.post(ENDPOINTS, json=body)) == []
         endpoint = (await listener.http.post(ENDPOINTS, json=body)).json()
+        await gateway.admin.execute("update api_keys set name = 'crm' where id::text = $1", endpoint["owner"])
         (finding,) = await findings(gateway)
-        assert endpoint["id"] in finding
+        assert f"The endpoint at {hooks.place} " in finding
+        assert "“crm”" in finding

@@ -8,7 +8,11 @@ from tidings.contracts.queues import topology
 from tidings.gateway.access.credentials.recipient_tokens import INBOX
 from tidings.gateway.front.diagnosis.broadcasts import broadcasts_check
 from tidings.gateway.front.diagnosis.buffering import stream_buffering_check
-from tidings.gateway.front.diagnosis.callbacks import endpoint_keys_check, outbox_callbacks_check
+from tidings.gateway.front.diagnosis.callbacks import (
+    endpoint_health_check,
+    endpoint_keys_check,
+    outbox_callbacks_check,
+)
 from tidings.gateway.front.diagnosis.collector import SERVICE_TIMEOUT, DiagnosisCollector
 from tidings.gateway.front.diagnosis.lost import lost_messages_check
 from tidings.gateway.front.diagnosis.stored_settings import (
@@ -51,6 +55,7 @@ def build_diagnosis_collector(connections: Connections, concerns: Mapping[str, C
         broadcasts_check(database),
         outbox_callbacks_check(database),
         endpoint_keys_check(database),
+        endpoint_health_check(database),
         digest_templates_check(services["users"], TemplatesClient(services["templates"])),
         activity_digest_check(services["users"], services["templates"]),
         broker_connection_check(broker),

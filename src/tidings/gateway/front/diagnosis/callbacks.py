@@ -1,16 +1,39 @@
-"""Warns if notifications are sent with one API key, while the callback endpoint belongs to another."""
+"""Warns about callback endpoints that fail, or that belong to another API key than the one that sends."""
 
 from collections.abc import Iterable
 from typing import Final
 
-from tidings.gateway.notifications.callbacks.wrong_key_store import USE_SENDING_KEY, WRONG_KEY, WrongKeyFinder
+from tidings.contracts.callbacks import ENDPOINT_SUBJECT, EndpointState
+from tidings.gateway.notifications.callbacks.store import EndpointStore
+from tidings.gateway.notifications.callbacks.wrong_key_store import USE_SENDING_KEY, WrongKeyFinder
 from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
+from tidings.kit.formats.datetimes import format_time
 from tidings.kit.postgres.database import Database
 
 _SUBJECT: Final = Subject(Area.SERVICES, "callbacks of relayed rows")
 _DETAIL: Final = "An outbox relay sends with the API key “{}”, which has no endpoint, so it gets no callbacks"
 _REMEDY: Final = "If you expect them, set TIDINGS_OUTBOX_API_KEY to the key that has added the endpoint"
+_REPAIRS: Final = {
+    EndpointState.FAILING: "Repair its receiver, and send its events again. If it is not in use, disable it",
+    EndpointState.STOPPED: "Repair its receiver, resume it, and send its events again. Or delete it",
+}
+
+
+def endpoint_health_check(database: Database) -> DiagnosticCheck:
+    """Build the check that warns about endpoints that are failing, or that Tidings has stopped."""
+
+    async def examine() -> Iterable[Finding]:
+        return [
+            Subject(Area.SERVICES, ENDPOINT_SUBJECT + one.host).warning(
+                f"No event has been delivered since {format_time(since)}. {one.health.cause}",
+                _REPAIRS[one.health.state],
+            )
+            for one in await EndpointStore(database).with_problems()
+            if (since := one.health.since)
+        ]
+
+    return DiagnosticCheck(Subject(Area.DATABASE, "callback deliveries"), examine)
 
 
 def outbox_callbacks_check(database: Database) -> DiagnosticCheck:
@@ -36,7 +59,7 @@ def endpoint_keys_check(database: Database) -> DiagnosticCheck:
 
     async def examine() -> Iterable[Finding]:
         found = await WrongKeyFinder(database).find()
-        return [subject.warning(WRONG_KEY.format(one), USE_SENDING_KEY) for one in found]
+        return [subject.warning(one, USE_SENDING_KEY) for one in found]
 
     return DiagnosticCheck(Subject(Area.DATABASE, "endpoints"), examine)
 

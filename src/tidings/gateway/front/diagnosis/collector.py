@@ -14,6 +14,7 @@ from prometheus_client import Gauge
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
+from tidings.contracts.callbacks import ENDPOINT_SUBJECT
 from tidings.contracts.channels import ENABLED_BY
 from tidings.kit.data_format import STOP_OUTDATED
 from tidings.kit.diagnosis.api import PROCESS
@@ -232,6 +233,6 @@ class FindingsGauge:
         self.scraped.wake()
         FINDINGS.clear()
         for one in self._diagnoses.last.findings if self._diagnoses.last else ():
-            has_own_alert = one.subject.startswith(PAUSED_SUBJECT)
+            has_own_alert = one.subject.startswith((PAUSED_SUBJECT, ENDPOINT_SUBJECT))
             if one.severity in {Severity.WARNING, Severity.ERROR} and not has_own_alert:
                 FINDINGS.labels(one.area, one.subject, one.severity).inc()

@@ -26,7 +26,7 @@ from tidings.gateway.notifications.callbacks import examples
 from tidings.gateway.notifications.callbacks.app import Callbacks
 from tidings.gateway.notifications.callbacks.rules import check_address, find_endpoint, owner_of
 from tidings.gateway.notifications.callbacks.store import ENDPOINT, MAX_ENDPOINTS
-from tidings.gateway.notifications.callbacks.wrong_key_store import USE_SENDING_KEY, WRONG_KEY
+from tidings.gateway.notifications.callbacks.wrong_key_store import USE_SENDING_KEY
 from tidings.kit.errors import Conflict, Unavailable, invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
@@ -227,8 +227,8 @@ async def _update_endpoint(
 async def _warn_of_wrong_key(endpoint_id: UUID, callbacks: Callbacks) -> list[RequestWarning]:
     """Warn if the key of a new endpoint cannot send."""
     with suppress(Unavailable):  # the endpoint is stored, and only this response has its secret
-        if await callbacks.wrong_keys.find(endpoint_id):
-            message = f"{WRONG_KEY.format(endpoint_id)}. {USE_SENDING_KEY}"
+        if found := await callbacks.wrong_keys.find(endpoint_id):
+            message = f"{found[0]}. {USE_SENDING_KEY}"
             return [RequestWarning(code="key_sends_nothing", field="$", message=message)]
     return []
 

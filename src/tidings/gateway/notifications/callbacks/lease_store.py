@@ -9,6 +9,7 @@ from uuid import UUID
 
 from tidings.contracts.callbacks import DeliveryStatus, EndpointNews, EndpointStatus
 from tidings.contracts.messages import CallbackOrder
+from tidings.contracts.stored_details import ENDPOINT_GONE
 from tidings.gateway.notifications.callbacks.recorder import record_endpoint_stopped
 from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
 from tidings.gateway.notifications.callbacks.sender import REJECTIONS, PostResult
@@ -154,9 +155,9 @@ class LeaseStore:
         )
         stored = await connection.fetch(_SETTLE, *zip(*rows, strict=True), KEPT_ATTEMPTS) if rows else ()
         fresh = {row[0] for row in stored}
-        for key, failures in await connection.fetch(_LOCK, list(outcomes)):
+        for key, failures, is_failing in await connection.fetch(_LOCK, list(outcomes)):
             some = [one for one in outcomes[key] if one.delivery_id in fresh]
-            if failures and any(one.result.accepted for one in some):
+            if is_failing and any(one.result.accepted for one in some):
                 await connection.execute(_RESET_FAILURES, key)
             await self._record_failures(connection, key, failures_after(failures, some), some)
 
@@ -180,9 +181,7 @@ class LeaseStore:
         last = failed[-1].attempt
         since = await connection.fetchval(_RECORD_FAILURES, endpoint_id, failures, moment, last)
         if any(one.gone for one in failed):
-            await _stop_endpoint(
-                connection, endpoint_id, EndpointStatus.DISABLED, "It responded with 410 Gone"
-            )
+            await _stop_endpoint(connection, endpoint_id, EndpointStatus.DISABLED, ENDPOINT_GONE)
         elif since is not None and moment - since >= self._policy.suspend_after:
             because = f"Every attempt since {format_time(since)} failed; the last: {last.error}"
             await _stop_endpoint(connection, endpoint_id, EndpointStatus.SUSPENDED, because)
@@ -220,7 +219,10 @@ NEXT_CALLBACK = f"""
 select min(greatest(e.rest_until, e.leased_until, d.due_at))
 from callback_endpoints e cross join lateral {_first_due_sql("e")} d where e.status = 'active'
 """
-_LOCK = "select id, failures from callback_endpoints where id = any($1::uuid[]) order by id for update"
+_LOCK = """
+select id, failures, failures > 0 or failing_since is not null from callback_endpoints
+where id = any($1::uuid[]) order by id for update
+"""
 # Waiting for a free endpoint could deadlock, because the round has already locked its own.
 _LEASE = f"""
 update callback_endpoints set leased_by = $1, leased_until = now() + $3
@@ -273,11 +275,12 @@ update callback_deliveries set queued_at = null, due_at = $3
 where id = $1 and status || '' = 'pending' and attempts = $2 - 1
 """
 _RESET_FAILURES = "update callback_endpoints set failures = 0, failing_since = null where id = $1"
+# The time until a suspension begins again when the endpoint is resumed or changed.
 _RECORD_FAILURES = """
 update callback_endpoints
 set failures = $2, last_failure = $4,
     failing_since = coalesce(failing_since, case when $2 > 0 then $3::timestamptz end)
-where id = $1 returning failing_since
+where id = $1 returning case when failing_since is not null then greatest(failing_since, updated_at) end
 """
 _STOP = """
 update callback_endpoints set status = $2, status_because = $3, updated_at = $4

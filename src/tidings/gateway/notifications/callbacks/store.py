@@ -106,6 +106,11 @@ class EndpointStore(SqlStore):
         rows = await self._database.fetch(_PAGE, owner, before, limit)
         return [_endpoint_from_row(row) for row in rows]
 
+    async def with_problems(self) -> list[CallbackEndpoint]:
+        """The endpoints of all owners that are failing, or that Tidings has stopped."""
+        endpoints = map(_endpoint_from_row, await self._database.fetch(_SUSPECTS))
+        return [one for one in endpoints if one.health.since]
+
     async def find(self, endpoint_id: UUID, owner: str | None) -> CallbackEndpoint | None:
         """Read a callback endpoint by its id."""
         row = await self._database.fetchrow(_READ, endpoint_id, owner)
@@ -201,7 +206,7 @@ def _patched_columns(row: asyncpg.Record, given: Mapping[str, object]) -> list[o
     elif given.get("enabled"):
         status = EndpointStatus.ACTIVE
         because = None
-    # After a new URL, or when its owner enables it, an endpoint starts without its earlier failures.
+    # After a new URL, or when its owner enables it, an endpoint is not paused for its earlier failures.
     fresh = given.get("enabled") is True or "url" in given
     return [*fields, status, because, fresh]
 
@@ -211,7 +216,8 @@ def _endpoint_from_row(row: asyncpg.Record) -> CallbackEndpoint:
 
 
 NEWEST = 20
-"""Number of events in which to look for the last response, besides that of the last failure."""
+"""Number of events in which to look for the last response, besides the last failure and the last success."""
+# With `between`, only the index on states has the order, so a long run of failed events is not read.
 _SHOWN = f"""
 id, owner, name, url, events, channels, description, status, status_because, failures, failing_since,
 case when old_secret_until > now() then old_secret_until end as old_secret_until, created_at, updated_at,
@@ -220,6 +226,11 @@ case when old_secret_until > now() then old_secret_until end as old_secret_until
         select log from callback_deliveries d
         where d.endpoint_id = callback_endpoints.id order by d.id desc limit {NEWEST}
     ) newest
+    union all (
+        select log->-1 from callback_deliveries d
+        where d.endpoint_id = callback_endpoints.id and d.status between 'delivered' and 'delivered'
+        order by d.status desc, d.id desc limit 1
+    )
     union all select last_failure
 ) attempts order by (attempt->>'at')::timestamptz desc nulls last limit 1) as last_attempt
 """
@@ -236,6 +247,7 @@ _PAGE = f"""
 select {_SHOWN} from callback_endpoints
 where ($1::text is null or owner = $1) and ($2::uuid is null or id < $2) order by id desc limit $3
 """
+_SUSPECTS = f"select {_SHOWN} from callback_endpoints where failing_since is not null or status <> 'active'"
 _API_KEY_EXISTS = "select exists (select from api_keys where id = $1)"
 _MINE = "where id = $1 and ($2::text is null or owner = $2)"
 _READ = f"select {_SHOWN} from callback_endpoints {_MINE}"
@@ -246,7 +258,7 @@ _UPDATE = f"""
 update callback_endpoints
 set url = $2, events = $3, channels = $4, description = $5, status = $6, status_because = $7,
     failures = case when $8 then 0 else failures end,
-    failing_since = case when $8 then null else failing_since end,
+    failing_since = case when url = $2 then failing_since end,
     rest_until = case when $8 then null else rest_until end,
     updated_at = $9
 where id = $1 returning {_SHOWN}

@@ -13,6 +13,7 @@ from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.results import ResultSplit
 from tidings.gateway.history.results.store import ResultQuery, ResultStore
 from tidings.gateway.history.statistics.periods import span_asked_for
+from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.upkeep.monitoring.store import MonitoringStore
 from tidings.kit.broker.port import Broker, BrokerTopology
 from tidings.kit.http.requests import REQUEST_SECONDS
@@ -68,7 +69,8 @@ def gauge_readings(
             OLDEST_WAITING.labels(*lane).set(max(0.0, found.get(lane, 0.0)))
 
     async def read_callback_failures() -> None:
-        CALLBACKS_FAILING.set(await store.callbacks_fail_for())
+        starts = [one.health.since for one in await EndpointStore(database).with_problems()]
+        CALLBACKS_FAILING.set(max(((now() - since).total_seconds() for since in starts if since), default=0))
 
     async def read_queue_counts() -> None:
         for queue in queues:

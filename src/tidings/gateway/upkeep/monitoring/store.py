@@ -45,11 +45,6 @@ class MonitoringStore(SqlStore):
         rows = await self._database.fetch(_HELD, OLDEST, list(Reason))
         return [msgspec.convert(dict(row), HeldWait) for row in rows]
 
-    async def callbacks_fail_for(self) -> float:
-        """Seconds since the first failure of the callback endpoint that has failed longest; 0 without one."""
-        seconds: float = await self._database.fetchval(_CALLBACKS_FAIL)
-        return seconds
-
 
 # The order of the index on states: the oldest come first, whatever else waits. A scheduled notification that
 # is due stays in the table, leased for less than a minute at a time, until the broker has it.
@@ -85,8 +80,4 @@ select channel, message ->> 'priority' as priority, status, reason,
         select max(next_attempt_at) from events where notification_id = held.id and reason = 'quiet_hours'
     ))))::float8 as seconds
 from held group by 1, 2, 3, 4
-"""
-_CALLBACKS_FAIL = """
-select coalesce(extract(epoch from clock_timestamp() - min(failing_since)), 0)::float8
-from callback_endpoints where status = 'active'
 """
