@@ -59,6 +59,9 @@ async def test_searching_users_by_the_beginning_of_a_name(
         "Zoë Müller-Quast",
         "Ana  María de la Zorza",
         "100% _Zoo_",
+        "Margarete Müller-Lüdenscheidt",
+        "Siobhán O\u2019Connor",
+        "Иван Петров-Водкин",
     ]
     people = {name: await add_user(name=name) for name in names}
     by_address = await add_user(email="Zarah.Bounce@example.com", external_id="Zebra 17")
@@ -72,6 +75,16 @@ async def test_searching_users_by_the_beginning_of_a_name(
         "van z": [people["Ludwig van Zeethoven"]],
         "zoe mull": [people["Zoë Müller-Quast"]],
         "maria DE": [people["Ana  María de la Zorza"]],
+        "zorza": [people["Ana  María de la Zorza"]],
+        "Lüden": [people["Margarete Müller-Lüdenscheidt"]],
+        "Müller, Margarete": [people["Margarete Müller-Lüdenscheidt"]],
+        "quist zarah": [people["Zarah Quist"]],
+        "quist ludwig": [],
+        "connor": [people["Siobhán O\u2019Connor"]],
+        "O'Connor": [people["Siobhán O\u2019Connor"]],
+        "Водкин Иван": [people["Иван Петров-Водкин"]],
+        "zarah@quist": [],
+        "' & !(:*": [],
         "zarah.b": [by_address],
         "Zebra 17": [by_address],
         "100%": [people["100% _Zoo_"]],
@@ -84,6 +97,18 @@ async def test_searching_users_by_the_beginning_of_a_name(
         assert [user["id"] for user in answer.json()["users"]] == found, text
     first = await users.post("/users/search", json={"text": "z", "limit": 2})
     assert len(first.json()["users"]) == 2
+
+
+async def test_searching_users_by_a_former_address(users, add_user):
+    """The whole address or number that a user had before a correction finds them, until they are erased."""
+    user_id = await add_user(email="Wnada@example.com", phone="+4915119876543")
+    correction = {"email": "wanda@example.com", "phone": "+4915119876534"}
+    (await users.patch(f"/users/{user_id}", json=correction)).raise_for_status()
+    for expected in ([user_id], []):
+        for text in ("wnada@Example.com", "+49 1511 9876543"):
+            answer = await users.post("/users/search", json={"text": text})
+            assert [user["id"] for user in answer.json()["users"]] == expected, text
+        await users.delete(f"/users/{user_id}")
 
 
 async def test_searching_users_by_phone_number(users: httpx.AsyncClient, add_user: AddUser) -> None:

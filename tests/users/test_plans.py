@@ -133,3 +133,29 @@ async def test_lists_of_users_are_planned_each_time(users_settings, service_toke
             if await database.fetchval(new_plans) - before < statements:
                 kept.append(name)
     assert kept == []
+
+
+@pytest.mark.parametrize("is_analysed", [False, True])
+async def test_search_reads_no_whole_table(is_analysed, users_settings, service_token, postgres_admin_url):
+    """Rare, common and unknown words of names, and former addresses, are all found in indexes."""
+    url = await provision(await create_migrated_database(postgres_admin_url), "users")
+    cases = {"lüden": 5, "lüden, marg": 5, "1234 müller": 1, "nobody": 0, "former-12@example.com": 1}
+    async with (
+        open_app(msgspec.structs.replace(users_settings, database_url=url), background=False) as app,
+        client_of(app, partial(service_token, "users")) as users,
+    ):
+        database = app.state["collaborators"][Database]
+        async with database.connection() as connection:
+            await connection.execute(FILL.format(first=2, last=2 * ACCOUNTS))
+            await connection.execute(
+                "update users set name = 'Margarete Müller-Lüdenscheidt ' || external_id"
+            )
+            await connection.execute("analyze users" if is_analysed else "select")
+        fetched = "select seq_tup_read + idx_tup_fetch from pg_stat_user_tables where relname = 'users'"
+        for text, count in cases.items():
+            await database.fetch("select pg_stat_force_next_flush()")
+            before = await database.fetchval(fetched)
+            response = await users.post("/users/search", json={"text": text, "limit": 5})
+            await database.fetch("select pg_stat_force_next_flush()")
+            assert len(response.json()["users"]) == count, text
+            assert await database.fetchval(fetched) - before < 100, text

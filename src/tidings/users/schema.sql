@@ -450,19 +450,12 @@ CREATE INDEX users_by_end_of_phone ON users (reverse(phone) text_pattern_ops)
     WHERE ((erased_at IS NULL) AND (phone IS NOT NULL));
 CREATE INDEX users_by_former_address ON users USING gin (former_addresses) WITH (fastupdate=off)
     WHERE (former_addresses IS NOT NULL);
-CREATE INDEX users_by_fourth_name ON users ("substring"(search_form(name), '^\S+\s+\S+\s+\S+\s+(\S.*)$')
-        text_pattern_ops)
-    WHERE ((erased_at IS NULL) AND ("substring"(search_form(name), '^\S+\s+\S+\s+\S+\s+(\S.*)$') IS NOT
-        NULL));
 CREATE INDEX users_by_locale ON users (locale, created_at DESC, id DESC) WHERE (erased_at IS NULL);
 CREATE INDEX users_by_merged_into ON users (merged_into) WHERE (merged_into IS NOT NULL);
 CREATE INDEX users_by_phone ON users (phone text_pattern_ops, created_at DESC, id DESC)
     WHERE ((erased_at IS NULL) AND (phone IS NOT NULL));
-CREATE INDEX users_by_second_name ON users ("substring"(search_form(name), '^\S+\s+(\S.*)$') text_pattern_ops)
-    WHERE ((erased_at IS NULL) AND ("substring"(search_form(name), '^\S+\s+(\S.*)$') IS NOT NULL));
-CREATE INDEX users_by_third_name ON users ("substring"(search_form(name), '^\S+\s+\S+\s+(\S.*)$')
-        text_pattern_ops)
-    WHERE ((erased_at IS NULL) AND ("substring"(search_form(name), '^\S+\s+\S+\s+(\S.*)$') IS NOT NULL));
+CREATE INDEX users_by_words_of_name ON users USING gin (words_of(search_form(name))) WITH (fastupdate=off)
+    WHERE ((erased_at IS NULL) AND (name IS NOT NULL));
 CREATE TRIGGER begin_confirmations BEFORE INSERT OR UPDATE OF external_id ON users
     FOR EACH ROW
     WHEN (((new.external_id IS NOT NULL) AND (new.confirmations IS NULL) AND (new.erased_at IS NULL)))
@@ -1056,4 +1049,13 @@ CREATE FUNCTION users_at(kind text, address text) RETURNS TABLE(id uuid, externa
         where users_at.kind = 'phone' and phone = users_at.address and erased_at is null
         order by created_at desc, id desc
     )
+$$;
+
+
+CREATE FUNCTION words_of(written text) RETURNS tsvector
+    LANGUAGE sql IMMUTABLE PARALLEL SAFE
+    AS $$
+    select array_to_tsvector(array_remove(regexp_split_to_array(
+        written, '[\u0001-/:-@[-`{-\u00bf\u02bc\u2000-\u206f\u3000-\u3002\u30fb]+'
+    ), ''))
 $$;

@@ -32,6 +32,9 @@ BY_KEY: Final = BY_INDEX | {"enable_hashjoin": "off", "enable_mergejoin": "off"}
 WITH_GIN: Final = {"enable_bitmapscan": "on"}
 """An exception to `BY_KEY`, because only a bitmap scan can read a GIN index."""
 
+BY_GIN: Final = {"enable_seqscan": "off", "enable_indexscan": "off"}
+"""Reads a GIN index, even if a `limit` makes it seem cheaper to read rows until enough of them match."""
+
 IN_INDEX_ORDER: Final = {"enable_sort": "off", "enable_incremental_sort": "off"}
 """Takes the first rows from the index that has their order, even if few rows seem to match."""
 

@@ -5,18 +5,12 @@ create index audit_log_by_correlation on audit_log (correlation_id, id);
 create index removed_push_tokens_by_removal on removed_push_tokens (removed_at);
 create index removed_push_tokens_by_token on removed_push_tokens (token_digest(token));
 
--- The beginnings of addresses and names, and of names without their first words: `parks` finds `Rosa Parks`.
+-- The beginnings of addresses and names.
 create index users_by_beginning_of_email on users (search_form(email) text_pattern_ops) where erased_at is null;
 create index users_by_beginning_of_name on users (search_form(name) text_pattern_ops) where erased_at is null;
-create index users_by_second_name on users
-    (substring(search_form(name) from '^\S+\s+(\S.*)$') text_pattern_ops)
-    where erased_at is null and substring(search_form(name) from '^\S+\s+(\S.*)$') is not null;
-create index users_by_third_name on users
-    (substring(search_form(name) from '^\S+\s+\S+\s+(\S.*)$') text_pattern_ops)
-    where erased_at is null and substring(search_form(name) from '^\S+\s+\S+\s+(\S.*)$') is not null;
-create index users_by_fourth_name on users
-    (substring(search_form(name) from '^\S+\s+\S+\s+\S+\s+(\S.*)$') text_pattern_ops)
-    where erased_at is null and substring(search_form(name) from '^\S+\s+\S+\s+\S+\s+(\S.*)$') is not null;
+-- The words of names: `connor` finds `Sean O'Connor`.
+create index users_by_words_of_name on users using gin (words_of(search_form(name))) with (fastupdate = off)
+    where erased_at is null and name is not null;
 
 -- Whole phone numbers, and their beginnings.
 create index users_by_phone on users (phone text_pattern_ops, created_at desc, id desc)
