@@ -32,7 +32,7 @@ class NewOpenIdSession(Incoming, frozen=True, kw_only=True, omit_defaults=True):
                 min_length=1,
                 max_length=50_000,
                 description="Access token of the provider. It is needed if its ID tokens do not contain "
-                "the claim with the roles",
+                "the claim with the roles, or if that claim is an address without `email_verified`",
             ),
         ]
         | None

@@ -91,6 +91,10 @@ async def test_name_and_role_of_a_person(
         ("email", {}, {"email": ADA, "email_verified": "false"}, None),
         ("email", {"email_verified": False}, {"email": ADA}, None),
         ("email", {"email_verified": True}, {"email": ADA, "email_verified": False}, None),
+        ("email", {"email": ADA}, {"email": ADA, "email_verified": False}, None),
+        ("email", {"email": ADA, "email_verified": True}, {"email_verified": False}, None),
+        ("upn", {"upn": ADA}, {"email": ADA, "email_verified": False}, None),
+        ("phone_number", {"phone_number": PHONE}, {"phone_number_verified": False}, None),
         ("upn", {"upn": ADA, "email": ADA.title(), "email_verified": False}, {}, None),
         ("phone_number", {"phone_number": PHONE, "phone_number_verified": False}, {}, None),
     ],
@@ -101,7 +105,17 @@ async def test_role_from_an_address(claim, in_token, in_userinfo, role) -> None:
     id_tokens = IdTokenVerifier(Provider(**in_userinfo), "tidings", roles_claim=claim, roles=roles)
     identity = await id_tokens.check(signed(**in_token), SECRET, "an access token")
     assert identity.role == role
-    assert ("unverified" in identity.claimed) == (role is None)
+    advice = "as unverified. Verify it there, or give roles by group"
+    assert identity.claimed.endswith(advice) == (role is None)
+
+
+async def test_address_without_a_mark_needs_the_access_token() -> None:
+    """Leaving out the access token does not hide the mark in userinfo."""
+    provider = Provider(email=ADA, email_verified=False)
+    id_tokens = IdTokenVerifier(provider, "tidings", roles_claim="email", roles=[f"{ADA}=admin"])
+    with pytest.raises(Unauthenticated, match="Send `access_token` too"):
+        await id_tokens.check(signed(email=ADA), SECRET)
+    assert (await id_tokens.check(signed(email=ADA, email_verified=True), SECRET)).role == Role.ADMIN
 
 
 @pytest.mark.parametrize(

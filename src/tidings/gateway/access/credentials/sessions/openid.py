@@ -66,8 +66,8 @@ class IdTokenVerifier:
     async def check(self, token: str, nonce_secret: str, access_token: str | None = None) -> Identity:
         """Verify an ID token and return the person's identity.
 
-        If the ID token contains no roles, they are read from the provider's userinfo with the `access_token`.
-        An address that the provider marks as unverified gives no role, whichever claim contains it.
+        If the ID token has no roles, or an address in their place, the provider's userinfo is read with the
+        `access_token`. An address that either marks as unverified gives no role, whichever claim contains it.
 
         Raises:
             Unauthenticated: the token is not from the provider, is for another application, has expired, or
@@ -81,11 +81,17 @@ class IdTokenVerifier:
         if not hmac.compare_digest(str(claims["nonce"]).encode(), nonce_of(nonce_secret).encode()):
             raise _invalid_token_error("its nonce belongs to another sign-in")
         info: Mapping[str, Any] = {}
-        if access_token and not claim_values(claims, self._roles_claim):
+        values = claim_values(claims, self._roles_claim)
+        has_address = any("@" in value or value.startswith("+") for value in values)
+        if access_token and (has_address or not values):
             info = await self._read_userinfo(claims["sub"], access_token)
+        elif has_address and not any(f"{name}_verified" in claims for name in ADDRESSES):
+            raise _invalid_token_error(
+                "it does not say whether its address is verified. Send `access_token` too"
+            )
+        # A mark in one of the two must not hide the one in the other.
+        unverified = _unverified_addresses({**info, **claims}) | _unverified_addresses({**claims, **info})
         claims = {**info, **claims}
-        # A mark in the ID token must not hide the one in userinfo.
-        unverified = _unverified_addresses(claims) | _unverified_addresses(info)
         values = claim_values(claims, self._roles_claim)
         granted = {
             grant for value, _, grant in self._grants if value in values and value.lower() not in unverified
@@ -145,7 +151,9 @@ def _unverified_addresses(claims: Mapping[str, Any]) -> set[str]:
 def _describe_claim(name: str, values: Sequence[str], unverified: set[str]) -> str:
     text = f"the claim {name} contains {', '.join(values) or 'nothing'}"
     if ignored := ", ".join(value for value in values if value.lower() in unverified):
-        return f"{text}, but the provider marks {ignored} as unverified. Verify it there, and sign in again"
+        return (
+            f"{text}, but the provider marks {ignored} as unverified. Verify it there, or give roles by group"
+        )
     return text
 
 
