@@ -27,6 +27,3 @@ scrape_configs:
       - { names: [sms], type: A, port: 8008 }
       - { names: [outbox], type: A, port: 8009 }
       - { names: [chat], type: A, port: 8010 }
-    relabel_configs:
-      - source_labels: [__meta_dns_name]
-        target_label: service

@@ -58,6 +58,8 @@ SPECS = {
             "endpoints": _many(
                 _object(
                     {"port": TEXT, "path": TEXT},
+                    interval=TEXT,
+                    honorLabels={"type": "boolean"},
                     authorization=_object({"credentials": _object({"name": TEXT, "key": TEXT})}),
                 )
             ),

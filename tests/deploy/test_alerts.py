@@ -57,6 +57,12 @@ def test_queries_of_alerts_are_valid():
         promql_parser.parse(rule["expr"])
 
 
+def test_targets_have_no_labels_of_their_own():
+    """Such a label replaces that of a metric, so `service` would hide a service that is down."""
+    (job,) = yaml.safe_load((ROOT / "deploy/prometheus/prometheus.yaml").read_text())["scrape_configs"]
+    assert set(job) == {"job_name", "authorization", "dns_sd_configs"}
+
+
 def test_each_alert_has_its_runbook():
     """The runbooks are in the order of the alerts, and each alert links to its own."""
     text = (ROOT / "docs/runbooks.md").read_text()

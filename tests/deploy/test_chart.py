@@ -173,6 +173,13 @@ def test_ingress_only_exposes_public_paths(rendered):
     assert len(strict) == len(paths) - 1
 
 
+def test_service_monitor_keeps_the_labels_of_metrics(rendered):
+    """The operator's label `service` would hide a service that is down, and its interval delay a page."""
+    (monitor,) = of_kind(rendered["everything"], "ServiceMonitor").values()
+    (endpoint,) = monitor["spec"]["endpoints"]
+    assert (endpoint["honorLabels"], endpoint["interval"]) == (True, "15s")
+
+
 def test_alerts_and_dashboard_are_unchanged(rendered):
     """The operator and Grafana get the original files, including text that looks like a template."""
     resources = rendered["everything"]

@@ -18,6 +18,9 @@ spec:
   endpoints:
     - port: http
       path: /metrics
+      interval: 15s
+      # The operator gives each target a label `service`, which would replace that of tidings_service_answers.
+      honorLabels: true
       authorization:
         credentials: { name: {{ include "tidings.secret" . }}, key: metrics_token }
 {{- end }}
