@@ -81,6 +81,12 @@ def test_the_image_has_the_programs_for_backups(store: ImageStore, program: str)
     assert f"{program} (PostgreSQL) 17." in subprocess.check_output(command, text=True)
 
 
+def test_the_image_can_trace(store: ImageStore) -> None:
+    """Its root is read-only, so an operator could not add the extra."""
+    python = ["python", "-c", "import tidings.kit.telemetry.tracing.recorder"]
+    subprocess.run(store.command(store.container("tidings", hosts=[]), [], python), check=True)
+
+
 def test_the_image_compiles_no_module(store: ImageStore) -> None:
     """The command and a service find bytecode for all their imports, also for the standard library."""
     python = ["python", "-v", "-c", "import tidings.cli.app, tidings.gateway.app"]

@@ -1,10 +1,11 @@
-"""The log of `tidings serve` shows requests and failures, and not its own polls."""
+"""The log and the traces of `tidings serve` show requests and failures, and not its own polls."""
 
 import json
 import secrets
 
 import pytest
 
+from support.collector import collecting_spans
 from support.hosted import served_stack
 from support.polling import eventually
 from support.servers import SERVICE_SECRET
@@ -21,8 +22,15 @@ select relname, seq_scan + idx_scan from pg_stat_user_tables where schemaname = 
 
 
 @pytest.fixture(scope="module")
-async def stack():
-    async with served_stack(TIDINGS_SERVICE_SECRET=SERVICE_SECRET) as stack:
+def collector():
+    with collecting_spans() as collector:
+        yield collector
+
+
+@pytest.fixture(scope="module")
+async def stack(collector):
+    tracing = {"OTEL_EXPORTER_OTLP_ENDPOINT": collector.url, "OTEL_BSP_SCHEDULE_DELAY": "100"}
+    async with served_stack(TIDINGS_SERVICE_SECRET=SERVICE_SECRET, **tracing) as stack:
         yield stack
 
 
@@ -46,8 +54,18 @@ async def mark_log(stack):
     return [one.get("correlation_id") for one in lines_of(stack)].index(mark)
 
 
-async def test_idle_process_logs_nothing(stack):
-    """Polls and health checks leave no line, and the inbox does not poll before the user service listens."""
+async def mark_spans(stack, collector):
+    """Cause a span. Returns its position."""
+    trace_id = secrets.token_hex(16)
+    headers = {"traceparent": f"00-{trace_id}-{secrets.token_hex(8)}-01"}
+    await stack.http.get(f"{stack.gateway}/v1/api-keys/current", headers=headers)
+    await eventually(lambda: bool(collector.of_trace(trace_id)))
+    return [one.trace_id for one in collector.spans].index(trace_id)
+
+
+async def test_idle_process_logs_and_traces_nothing(stack, collector):
+    """Polls and health checks leave no line or span. The inbox polls only once the user service listens."""
+    first_span = await mark_spans(stack, collector)
     start = await mark_log(stack)
     assert (await stack.http.get(f"{stack.gateway}/health/ready")).is_success
     async with connected(stack.ready["database"]) as database:
@@ -58,6 +76,8 @@ async def test_idle_process_logs_nothing(stack):
 
         await eventually(has_polled)
     end = await mark_log(stack)
+    last_span = await mark_spans(stack, collector)
+    assert {one.name for one in collector.spans[first_span:last_span]} == {"GET /v1/api-keys/current"}
     lines = lines_of(stack)[:end]
     assert [one for one in lines[start + 1 :] if one["event"] != "consumer_started"] == []
     assert [one for one in lines if one.get("path") in POLLED_PATHS] == []

@@ -227,9 +227,9 @@ async def test_call_without_a_response_is_recorded_as_a_time_out(collector: Coll
     """The time limit cancels the call, but the span names the cause."""
     with open_tracing("example", os.environ):
         async with answering(None) as silent, open_session() as session:
-            with pytest.raises(RemoteUnavailable):
+            with span("work"), pytest.raises(RemoteUnavailable):
                 await ServiceHttp(session, silent.url, lambda: "", seconds=0.05).call("GET", "/")
-    assert [one.attributes["error.type"] for one in collector.spans] == ["TimeoutError"]
+    assert [one.attributes.get("error.type") for one in collector.spans] == ["TimeoutError", None]
 
 
 async def test_silent_collector_does_not_delay_shutdown(monkeypatch: pytest.MonkeyPatch) -> None:

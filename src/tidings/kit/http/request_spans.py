@@ -9,7 +9,8 @@ from litestar.datastructures import Headers
 from litestar.enums import ScopeType
 from litestar.types import ASGIApp, Message, Receive, Scope, Send
 
-from tidings.kit.telemetry.tracing.spans import SpanKind, remote_span
+from tidings.kit.http.requests import is_successful_poll
+from tidings.kit.telemetry.tracing.spans import SpanKind, remote_span, unsampled
 
 METHODS = frozenset(HTTPMethod)
 UNTRACED = ("/health", "/metrics")
@@ -23,8 +24,12 @@ def trace_requests(app: ASGIApp) -> ASGIApp:
     """
 
     async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
-        if scope["type"] != ScopeType.HTTP or scope["path"].startswith(UNTRACED):
+        if scope["type"] != ScopeType.HTTP:
             await app(scope, receive, send)
+            return
+        if scope["path"].startswith(UNTRACED):
+            with unsampled():
+                await app(scope, receive, send)
             return
         method = scope["method"] if scope["method"] in METHODS else "_OTHER"
         known = {"http.request.method": method, "url.scheme": scope["scheme"]}
@@ -36,6 +41,8 @@ def trace_requests(app: ASGIApp) -> ASGIApp:
                     span.note({"http.response.status_code": status})
                     if status >= HTTPStatus.INTERNAL_SERVER_ERROR:
                         span.fail(str(status))
+                    elif is_successful_poll(scope, status):
+                        span.discard()
                 await send(message)
 
             try:

@@ -88,7 +88,7 @@ def record_request(scope: HTTPScope, method: str, status: int, seconds: float) -
     """Log and measure a request after its response."""
     route = scope.get("path_template") or "unmatched"
     _request_seconds(method, route, f"{status // 100}xx").observe(seconds)
-    if not scope["path"].startswith(_QUIET) and not _is_successful_poll(scope, status):
+    if not scope["path"].startswith(_QUIET) and not is_successful_poll(scope, status):
         log.info(
             "request",
             method=method,
@@ -98,7 +98,7 @@ def record_request(scope: HTTPScope, method: str, status: int, seconds: float) -
         )
 
 
-def _is_successful_poll(scope: HTTPScope, status: int) -> bool:
+def is_successful_poll(scope: HTTPScope, status: int) -> bool:
     """A call on behalf of a caller or a notification is not a poll, and brings their correlation id."""
     return (
         status < HTTPStatus.BAD_REQUEST

@@ -30,6 +30,7 @@ from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.hash_slots import check_writes
 from tidings.kit.redis.servers import UNREACHABLE
 from tidings.kit.telemetry.gauges import GaugeRefresher
+from tidings.kit.telemetry.tracing.spans import unsampled
 
 KEPT_SECONDS = 10.0
 """All callers share one diagnosis for this time: checks are slow, and providers count calls."""
@@ -227,7 +228,8 @@ class FindingsGauge:
 
     async def diagnose(self) -> None:
         """Refresh the diagnosis that the next scrape shows."""
-        await self._diagnoses.newest()
+        with unsampled():
+            await self._diagnoses.newest()
 
     async def _update_gauge(self) -> None:
         self.scraped.wake()

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import aiohttp
 
 from tidings.kit.telemetry.logs import current_span
-from tidings.kit.telemetry.tracing.spans import SpanKind, span, tracing
+from tidings.kit.telemetry.tracing.spans import SpanKind, TraceSpan, span, tracing
 
 
 def client_trace_configs() -> list[aiohttp.TraceConfig]:
@@ -26,6 +26,9 @@ def client_trace_configs() -> list[aiohttp.TraceConfig]:
 async def _start_request_span(
     _session: aiohttp.ClientSession, call: SimpleNamespace, sent: aiohttp.TraceRequestStartParams
 ) -> None:
+    if sent.method == "GET" and current_span.get() is None:
+        call.span = TraceSpan()  # a poll, which belongs to no request and no notification
+        return
     known: dict[str, str | int] = {
         "http.request.method": sent.method,
         "server.address": sent.url.host or "",

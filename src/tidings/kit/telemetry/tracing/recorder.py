@@ -121,6 +121,9 @@ class _RecordedSpan(TraceSpan):
         self._span.set_attribute("error.type", error_type)
         self._span.set_status(trace.StatusCode.ERROR)
 
+    def discard(self) -> None:
+        self._span = trace.INVALID_SPAN  # the SDK only exports spans that end
+
 
 class _LogRateLimiter(logging.Filter):
     """Logs only one line a minute, because a collector may be down for a whole night."""

@@ -4,10 +4,11 @@ Attributes contain ids and our own codes, but no addresses, paths, error message
 """
 
 from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, nullcontext
 from enum import Enum
 from typing import Self
 
-from tidings.kit.telemetry.logs import current_span
+from tidings.kit.telemetry.logs import current_span, next_span
 
 Attributes = Mapping[str, str | int]
 
@@ -42,6 +43,9 @@ class TraceSpan:
     def fail(self, error_type: str) -> None:
         """Mark the span as failed. `error_type` is one of a few codes."""
 
+    def discard(self) -> None:
+        """Do not export the span. It must have no spans below it."""
+
 
 BeginSpan = Callable[[str, SpanKind, Attributes | None, str | None], TraceSpan]
 """The last argument is the `traceparent` of the parent, or of several spans as in `current_span`."""
@@ -65,6 +69,13 @@ def span(name: str, kind: SpanKind = SpanKind.INTERNAL, attributes: Attributes |
     if tracing.begin is None:
         return _UNRECORDED
     return tracing.begin(name, kind, attributes, current_span.get())
+
+
+def unsampled() -> AbstractContextManager[object]:
+    """Run a block in a trace that is not sampled, so that no service exports spans for its calls."""
+    if tracing.begin is None:
+        return nullcontext()
+    return current_span.set(next_span("").removesuffix("01") + "00")
 
 
 def remote_span(name: str, kind: SpanKind, attributes: Attributes, headers: Mapping[str, str]) -> TraceSpan:
