@@ -2,7 +2,8 @@
 # configuration (https://prometheus.io/docs/alerting/latest/configuration/).
 route:
   receiver: nobody
-  group_by: [alertname]
+  # An alert that joins an existing group waits for up to five minutes, and a new group for 30 s.
+  group_by: [alertname, severity, channel]
 
 receivers:
   - name: nobody

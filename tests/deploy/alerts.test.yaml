@@ -107,6 +107,25 @@ tests:
               summary: "Too many notifications are sent late (email, critical)"
               description: "3.472% of the critical notifications by email in three days were sent too late. The objective is 1 %."
               runbook_url: docs/runbooks.md#tidingssentlate
+  - name: a login code waits for its provider, and another one gets through at its third attempt
+    interval: 1m
+    input_series:
+      - series: 'tidings_critical_wait_seconds{channel="sms"}'
+        values: 0x10 60+60x5
+      - series: 'tidings_critical_wait_seconds{channel="email"}'
+        values: 0x10 24 84 0x5
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: TidingsCriticalNotSent
+        exp_alerts: []
+      - eval_time: 13m
+        alertname: TidingsCriticalNotSent
+        exp_alerts:
+          - exp_labels: { channel: sms, severity: page }
+            exp_annotations:
+              summary: "Critical notifications wait for a provider (sms)"
+              description: "A critical notification by sms, such as a login code, was due 3m 0s ago. Its provider has accepted neither it nor another one since."
+              runbook_url: docs/runbooks.md#tidingscriticalnotsent
   - name: a critical notification is stuck
     interval: 1m
     input_series:

@@ -222,7 +222,20 @@ groups:
           runbook_url: docs/runbooks.md#tidingssentlate
 
   - name: tidings-faults
+    interval: 15s
     rules:
+      # The second retry comes within 84 s, so two failed attempts do not page. With a scrape every 15 s and
+      # Alertmanager's group wait of 30 s, the page arrives within 165 s.
+      - alert: TidingsCriticalNotSent
+        expr: max by (channel) (tidings_critical_wait_seconds) > 75
+        for: 30s
+        labels: { severity: page }
+        annotations:
+          summary: Critical notifications wait for a provider ({{ $labels.channel }})
+          description: >-
+            A critical notification by {{ $labels.channel }}, such as a login code, was due {{ $value |
+            humanizeDuration }} ago. Its provider has accepted neither it nor another one since.
+          runbook_url: docs/runbooks.md#tidingscriticalnotsent
       - alert: TidingsNotificationsWaiting
         expr: |
           max by (channel, priority) (tidings_oldest_waiting_seconds{priority="critical"}) > 3 * 60

@@ -16,6 +16,7 @@ from tidings.contracts.users import Contact, PushToken
 from tidings.delivery.channel import AddedValues, DeliveryChannel
 from tidings.delivery.outcome import Failed, Outcome, Refused, Retry, Sent
 from tidings.kit.broker.port import BrokerUnavailable
+from tidings.kit.telemetry.outages import log_outage
 from tidings.push.outbound_message import OutboundPush, app_data
 from tidings.push.providers.sandbox import is_magic
 from tidings.push.receipts.tickets import Tickets, kept_for_retry
@@ -97,7 +98,7 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
             await self.tickets.keep(push)
         except BrokerUnavailable as error:
             # The report of the send uses the same broker. If it fails, all of this is repeated.
-            log.warning("receipts_not_awaited", error=str(error))
+            log_outage("receipts_not_awaited", error=str(error))
 
     async def recipient_refused(self, outbound: OutboundPush, refused: Refused) -> None:
         """Remove the device, if the provider is sure that its token no longer works."""

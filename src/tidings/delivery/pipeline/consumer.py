@@ -32,6 +32,7 @@ from tidings.contracts.texts import without_quoted_text
 from tidings.contracts.users import Contact
 from tidings.delivery.concurrency import ConcurrencyLimit, in_small_groups
 from tidings.delivery.outcome import Attempt, Expired, Failed, Retry
+from tidings.delivery.pipeline.critical_waits import CriticalWaits
 from tidings.delivery.pipeline.jobs import DeliveryJob, FinishedJobs, FinishJob
 from tidings.delivery.pipeline.provider_outcomes import as_parked_retry
 from tidings.delivery.pipeline.settlement import RetrySchedule
@@ -82,6 +83,7 @@ class DeliveryConsumer:
             priority: ConcurrencyLimit(limit, partial(self._slot_wait_seconds, limit))
             for priority, limit in self.slots.items()
         }
+        self._critical_waits = CriticalWaits(self.pipeline.channel.name)
 
     def _slot_wait_seconds(self, limit: int, wanted: int, free: int) -> float:
         """Seconds that a batch waits for `wanted` concurrency slots, before a part starts in the `free` ones.
@@ -110,10 +112,11 @@ class DeliveryConsumer:
                 groups[job.message.priority, job.message.skips_routing].append(job)
         finished = FinishedJobs(sum(map(len, groups.values())))
         try:
-            async with asyncio.TaskGroup() as tasks:
-                for jobs in groups.values():
-                    tasks.create_task(self._admit_jobs(jobs, tasks, finished.add))
-                bugs = await self._report_finished_jobs(finished, settle)
+            with self._critical_waits.watching(job.message for job in chain(*groups.values())):
+                async with asyncio.TaskGroup() as tasks:
+                    for jobs in groups.values():
+                        tasks.create_task(self._admit_jobs(jobs, tasks, finished.add))
+                    bugs = await self._report_finished_jobs(finished, settle)
         except asyncio.CancelledError:
             if self.backpressure.is_stopping:
                 for job in chain(*groups.values()):
@@ -238,6 +241,7 @@ class DeliveryConsumer:
                 job_events, settlement = job.context.run(
                     job.conclude_attempt, attempt, self.schedule, self.with_receipts
                 )
+                self._critical_waits.record_outcome(job.message, attempt.outcome, settlement)
                 events += job_events
                 settlements.append((job.delivery, settlement))
         first, _ = results[0]

@@ -37,6 +37,10 @@ REASONS = {
     ErrorOwner.AMBIGUOUS: Reason.OUTCOME_UNKNOWN,
 }
 """The reason that timelines show for each owner of an error."""
+PROVIDER_FAILURES = frozenset({Reason.PROVIDER_UNAVAILABLE, Reason.OUTCOME_UNKNOWN})
+PROVIDER_LIMITS = frozenset(
+    {Reason.CREDENTIAL_REFUSED, Reason.PROVIDER_THROTTLED, Reason.BUDGET_SPENT, Reason.PACED}
+)
 
 
 def outcome_of_rejection(refused: Refused, when_ambiguous: WhenAmbiguous, *, waited: float = 0.0) -> Outcome:
@@ -65,6 +69,12 @@ def outcome_of_rejection(refused: Refused, when_ambiguous: WhenAmbiguous, *, wai
             return unknown_outcome(when_ambiguous, detail, provider)
         case ErrorOwner.THROTTLE | ErrorOwner.OUTAGE | ErrorOwner.AMBIGUOUS:
             return Retry(reason, detail, provider, after=refused.retry_after)
+
+
+def waits_for_provider(retry: Retry) -> bool:
+    """Whether a provider causes this retry, and not a limit of its recipient, such as a full mailbox."""
+    is_for_recipient = retry.counted and retry.after is not None
+    return retry.reason in PROVIDER_FAILURES or (retry.reason in PROVIDER_LIMITS and not is_for_recipient)
 
 
 def as_parked_retry(held: Held) -> Retry:
