@@ -115,14 +115,17 @@ async def duplicate_template(
 
 
 @routes.delete(
-    "/{template_id:str}", summary="Archive a template", errors={409: HIDDEN, 412: CHANGED, 422: INVALID}
+    "/{template_id:str}",
+    summary="Archive a template",
+    errors={409: f"`template_in_use`, or {HIDDEN}", 412: CHANGED, 422: INVALID},
 )
 async def archive_template(
     template_id: TemplateId, publishing: Publisher, request: AuthenticatedRequest, if_match: IfMatch = None
 ) -> None:
     """Removes a template from the lists. New notifications cannot use it; accepted ones are still sent.
 
-    Its versions can still be read, and you can restore it.
+    Its versions can still be read, and you can restore it. A template that a schedule or a digest needs
+    cannot be archived.
     """
     known_id, actor = changeable_id_in(template_id, request.user), request.user.owner
     if draft_id_of(known_id) is None:

@@ -92,12 +92,16 @@ async def read_category(category_id: FromPath[str], category_store: Store) -> Ca
 @routes.delete(
     "/{category_id:str}",
     summary="Delete a category",
-    errors={403: NOT_ALLOWED, 404: "`unknown_category`: This is not a valid id", 409: "`built_in_category`"},
+    errors={
+        403: NOT_ALLOWED,
+        404: "`unknown_category`: This is not a valid id",
+        409: "`built_in_category` or `category_in_use`",
+    },
 )
 async def remove_category(
     category_id: FromPath[str], category_store: Store, request: AuthenticatedRequest
 ) -> None:
-    """Deletes a category. Deleting it twice is not an error.
+    """Deletes a category, unless an API key or scheduled work needs it. Deleting it twice is not an error.
 
     Users' choices are kept, and apply again if you add the category again.
     """

@@ -126,7 +126,10 @@ async def read_sender(sender_id: FromPath[str], sender_store: Store, request: Au
     errors={403: LIMITED, 404: "`unknown_sender`: This is not a valid id", 409: "`sender_in_use`"},
 )
 async def remove_sender(sender_id: FromPath[str], sender_store: Store, request: AuthenticatedRequest) -> None:
-    """Deletes a sender, unless a category or an API key names it. Deleting it twice is not an error."""
+    """Deletes a sender, unless a category, an API key or scheduled work names it.
+
+    Deleting it twice is not an error.
+    """
     _refuse_limited(request.user)
     if not is_slug(sender_id):
         raise SENDER.missing(sender_id)

@@ -23,7 +23,9 @@ async def test_wrong_digest_templates_are_named(caller, world):  # noqa: F811 - 
     assert [(await put(name)).status_code for name in ids.values()] == [201] * 4
     for kind, text in {"fit": FIT, "archived": FIT, "unfit": "{{ items }} {{ count }}"}.items():
         await world.add_template(ids[kind], {"email": {"subject": "News", "text": text}})
-    (await caller.delete(f"/v1/templates/{ids['archived']}")).raise_for_status()
+    refused = await caller.delete(f"/v1/templates/{ids['archived']}")
+    assert (refused.status_code, refused.json()["code"]) == (409, "template_in_use")
+    (await world.templates.http.delete(f"/templates/{ids['archived']}")).raise_for_status()
 
     answers = {kind: await put(name) for kind, name in ids.items()}
     assert [answer.status_code for answer in answers.values()] == [200, 422, 200, 200]

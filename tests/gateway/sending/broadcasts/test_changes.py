@@ -89,6 +89,43 @@ async def test_audience_and_sender_of_a_scheduled_broadcast_stay(
         assert (await caster.http.delete(f"/v1/{kind}s/{audience.id}")).is_success
 
 
+@pytest.mark.parametrize("in_template", [False, True])
+@pytest.mark.parametrize("work", ["broadcasts", "schedules", "notifications"])
+async def test_what_scheduled_work_needs_stays(
+    *, caster: Caster, audience: Audience, world: World, work: str, in_template: bool
+):
+    """Its category and sender stay until the work has ended, and so does the template of a schedule."""
+    name, spared = audience.id, f"{audience.id}-spared"
+    for one in (name, spared):
+        await add_sender(world, one)
+        assert (await world.users.http.put(f"/categories/{one}", json={"name": "News"})).is_success
+        await world.templates.add("/templates", {"id": one, "category": one, "content": {"en": NEWS}})
+    content = {"template_id": name} if in_template else {"content": NEWS, "category": name}
+    notification = {"channel": "email", "email": {"sender": name}, **content}
+    to_user = {**notification, "user_id": await world.add_user(email=f"{name}@example.com")}
+    daily = {"rrule": "FREQ=DAILY", "start_at_local": TOMORROW[:19], "time_zone": "UTC"}
+    bodies = {
+        "broadcasts": {"name": "Issue 1", "audience": name, "notification": notification},
+        "notifications": to_user,
+    }
+    later = {"request_id": name, "send_at": TOMORROW}
+    body = bodies[work] | later if work in bodies else {**daily, "notification": to_user}
+    work_id = (await caster.http.post(f"/v1/{work}", json=body)).raise_for_status().json()["id"]
+    paths = {"category": "/v1/categories", "sender": "/v1/senders", "template": "/v1/templates"}
+    for kind, path in paths.items():
+        assert (await caster.http.delete(f"{path}/{spared}")).status_code == 204
+        response = await caster.http.delete(f"{path}/{name}")
+        if kind == "template" and not (in_template and work == "schedules"):
+            assert response.status_code == 204
+        else:
+            assert (response.status_code, response.json()["code"]) == (409, f"{kind}_in_use")
+            assert ("“Issue 1”" if work == "broadcasts" else work_id) in response.json()["detail"]
+    method, suffix = ("POST", "/cancel") if work == "notifications" else ("DELETE", "")
+    assert (await caster.http.request(method, f"/v1/{work}/{work_id}{suffix}")).is_success
+    for path in paths.values():
+        assert (await caster.http.delete(f"{path}/{name}")).status_code == 204
+
+
 async def test_limited_key_cannot_resume_another_brand(caster: Caster, audience: Audience, world: World):
     """A key that is limited to some senders resumes only broadcasts from these, even with the scope `*`."""
     own, other = f"{audience.id}-own", f"{audience.id}-other"

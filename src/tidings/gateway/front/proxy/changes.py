@@ -1,6 +1,6 @@
-"""Checks changes of senders, categories and audiences before they are forwarded.
+"""Checks changes of senders, categories, audiences and templates before they are forwarded.
 
-The user service cannot do this, because it has no access to domains, templates, API keys and broadcasts.
+Their services cannot do this, because they have no access to domains, API keys, scheduled work or each other.
 """
 
 from collections.abc import Mapping
@@ -10,7 +10,8 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.client.internal.templates import TemplatesClient
 from tidings.contracts.base import is_slug
 from tidings.contracts.senders import NewSender
-from tidings.contracts.users import Categories, NewCategory
+from tidings.contracts.templates import ALWAYS_REQUIRED
+from tidings.contracts.users import Categories, Category, NewCategory
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.front.proxy.calls import Call
 from tidings.gateway.sending.accept.from_addresses import DomainChecks
@@ -23,10 +24,9 @@ from tidings.kit.mail.addresses import domain_of, normal_email
 
 
 class ForwardedChangeValidator:
-    """Validates changes to senders, categories and audiences before they go to the user service.
+    """Rejects unknown domains, unfit digest templates, and deletions of what API keys or scheduled work need.
 
-    It rejects unknown domains, unfit digest templates, and deletions of what API keys or broadcasts need.
-    The user service finds all other errors.
+    The services find all other errors.
     """
 
     def __init__(
@@ -69,7 +69,7 @@ class ForwardedChangeValidator:
             raise invalid_field("$.digest.template_id", f"{fault}. {REMEDY}")
 
     async def refuse_used_sender(self, call: Call[None]) -> None:
-        """Reject the deletion of a sender that API keys or broadcasts need.
+        """Reject the deletion of a sender that API keys or scheduled work need.
 
         If only categories use the sender, the user service rejects the request.
         """
@@ -77,7 +77,7 @@ class ForwardedChangeValidator:
         # Callers who are limited to some senders cannot delete any, and must not see names of other keys.
         if is_slug(sender_id) and not call.caller.senders:
             await self._refuse_sender_of_keys(sender_id)
-            await self._needs.check_sender_unused(sender_id)
+            await self._needs.check_unused("sender", sender_id)
 
     async def _refuse_sender_of_keys(self, sender_id: str) -> None:
         names = await self._api_keys.list_keys_with_sender(sender_id)
@@ -87,35 +87,50 @@ class ForwardedChangeValidator:
             f"These API keys are limited to the sender {sender_id}: {', '.join(names)}. "
             "Change their senders or revoke them first"
         )
-        if categories := await self._categories_with_sender(sender_id):
+        if categories := [one.id for one in await self._fetch_categories() if one.sender == sender_id]:
             message += (
                 f". Emails of these categories also come from the sender: {', '.join(categories)}. "
                 "Give the categories another sender"
             )
         raise Conflict(message, code="sender_in_use")
 
-    async def _categories_with_sender(self, sender_id: str) -> list[str]:
+    async def _fetch_categories(self) -> list[Category]:
+        """All categories; none if the user service is not responding."""
         try:
             found = await self._users.read(Categories, "/categories", params={"limit": "200"})
         except RemoteUnavailable, RemoteProblem:
-            return []  # the API keys are reason enough
-        return [category.id for category in found.categories if category.sender == sender_id]
+            return []
+        return found.categories
 
     async def refuse_used_audience(self, call: Call[None]) -> None:
         """Reject the deletion of an audience that broadcasts need."""
         if is_slug(call.ids["id"]):
-            await self._needs.check_audience_unused(call.ids["id"])
+            await self._needs.check_unused("audience", call.ids["id"])
 
     async def refuse_used_category(self, call: Call[None]) -> None:
-        """Reject the deletion of a category that API keys use for emails over SMTP."""
+        """Reject the deletion of a category that API keys use for emails over SMTP, or scheduled work."""
         category_id = call.ids["id"]
-        names = await self._api_keys.list_keys_with_category(category_id) if is_slug(category_id) else []
-        if names:
+        if not is_slug(category_id) or category_id in ALWAYS_REQUIRED:
+            return  # the user service rejects these
+        if names := await self._api_keys.list_keys_with_category(category_id):
             message = (
                 f"Emails over SMTP with these API keys have the category {category_id}: {', '.join(names)}. "
                 "Revoke them first"
             )
             raise Conflict(message, code="category_in_use")
+        await self._needs.check_unused("category", category_id)
+
+    async def refuse_used_template(self, call: Call[None]) -> None:
+        """Reject the archiving of a template that schedules or digests need."""
+        template_id = call.ids["id"]
+        categories = await self._fetch_categories()
+        if ids := [one.id for one in categories if one.digest and one.digest.template_id == template_id]:
+            message = (
+                f"The template {template_id} is needed by the digests of these categories: {', '.join(ids)}. "
+                "Change them first"
+            )
+            raise Conflict(message, code="template_in_use")
+        await self._needs.check_unused("template", template_id)
 
 
 def _broadcasts_in(body: object) -> list[UUID]:

@@ -82,7 +82,8 @@ def build_route_table(
             "POST", "/audiences/preview", scope=Scope.USERS_READ, body=object, before=changes.copy_receivers
         ),
         Route("DELETE", "/audiences/{id}", scope=write, before=changes.refuse_used_audience),
-        # Writes that store a template
+        # Templates
+        Route("DELETE", "/templates/{id}", scope=Scope.TEMPLATES_WRITE, before=changes.refuse_used_template),
         *(
             Route(
                 method,
