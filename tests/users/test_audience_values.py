@@ -76,9 +76,15 @@ async def test_filters_compare_meanings(users, condition, matching, unreadable):
 
 @pytest.mark.parametrize(
     ("name", "value", "advice"),
-    [("paid", "yes", "Write true"), ("seen", "20.11.2026", "year-month-day"), ("app", "no", None)],
+    [
+        ("paid", "yes", "Write true"),
+        ("seen", "20.11.2026", "year-month-day"),
+        ("app", "no", None),
+        ("paid", "Sometimes", 'such as "sometimes", because upper and lower case differ'),
+        ("paid", "sometimes", None),
+    ],
 )
-async def test_preview_warns_about_booleans_and_dates_compared_as_text(users, name, value, advice):
+async def test_preview_warns_about_values_in_another_spelling(users, name, value, advice):
     """The warning says what to write, but only if users have values of that kind."""
     found = await preview(users, {"field": f"attributes.{name}", "is": value})
     warnings = [(one["code"], str(advice) in one["message"]) for one in found["warnings"]]

@@ -22,7 +22,7 @@ _COUNTS = "(select json_build_array({}) from fit join users using (id))"
 _COUNT = """
     json_build_array(
         count(*) filter (where {has_value}), count(*) filter (where {unreadable}),
-        min(left({text}, 50)) filter (where {unreadable}), count(*) filter (where {missed})
+        min(left({text}, 50)) filter (where {unreadable}), min(left({text}, 50)) filter (where {missed})
     )
 """
 _NAMES = """
@@ -43,7 +43,7 @@ class _Check:
     unreadable: int = 0
     example: str | None = None
     advice: str = ""
-    missed: int = 0
+    missed: str | None = None
 
 
 async def warnings_about(
@@ -63,7 +63,7 @@ async def warnings_about(
         for check, (present, unreadable, example, missed) in zip(checks, step.result, strict=True):
             check.present += present
             check.unreadable += unreadable
-            check.missed += missed
+            check.missed = check.missed or missed
             check.example = check.example or example
     names: list[str] = []
     if not all(check.present for check in checks):
@@ -129,7 +129,7 @@ def _warn_of_unreadable_values(check: _Check, *, is_all: bool) -> RequestWarning
 
 def _warn_of_other_spellings(check: _Check) -> RequestWarning:
     attribute = _describe_attribute(check)
-    message = f"The condition on {attribute} misses values in another spelling, because {check.advice}"
+    message = f'The condition on {attribute} misses values such as "{check.missed}", because {check.advice}'
     return RequestWarning(code="compared_as_text", field=check.path, message=message)
 
 

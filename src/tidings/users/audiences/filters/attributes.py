@@ -65,7 +65,7 @@ class Attribute:
         return "a list of tags", f"{is_text} and {self._add_set_parameter(value.texts)} ?| {parts}"
 
     def misspelled(self, condition: Condition) -> tuple[str, str] | None:
-        """Advice for a boolean or date that a condition compares as text, and whether it misses the value."""
+        """Advice for a value that a condition compares as text, and whether it misses another spelling."""
         value = condition.value
         if not isinstance(value, WantedValues):
             return None
@@ -79,8 +79,11 @@ class Attribute:
                 has_kind = f"{self._build_call('time_in')} is not null"
             else:
                 continue
-            return advice, f"{has_kind} and not ({self._is_one_of(value)}) is true"
-        return None
+            break
+        else:
+            advice = "upper and lower case differ"
+            has_kind = f"{self._add_set_parameter(map(str.lower, value.texts))} ? lower({self.text})"
+        return advice, f"{has_kind} and not ({self._is_one_of(value)}) is true"
 
     def _is_not(self, kind: str, function: str) -> tuple[str, str]:
         return kind, f"{self.has_value} and {self._build_call(function)} is null"
