@@ -50,6 +50,7 @@ async def test_life_of_an_api_key(page, stack, tidings, check):
     await page.get_by_text("stops working immediately").wait_for()
     assert await page.locator("#secret").inner_text() != first
     await page.get_by_role("link", name="Permissions of this key").click()
+    await page.get_by_text("Revoke key…").click()
     await page.get_by_role("button", name=f"Revoke {name}").click()
     await page.get_by_text("This key was revoked").wait_for()
     await check()
@@ -129,12 +130,14 @@ async def test_stopping_the_work_of_a_key(page, tidings, receiver, check, is_lat
     endpoint = await tidings.callbacks.create(NewCallbackEndpoint(url=receiver.url, owner=key.id))
     await page.goto(f"/access/{key.id}")
     await page.get_by_role("link", name="1 callback endpoint").wait_for()
+    await page.get_by_text("Revoke key…").click()
     await page.get_by_label("Also stop all its work").set_checked(not is_later)
     await page.get_by_role("button", name="Revoke leaked").click()
     await page.get_by_text("This key was revoked").wait_for()
     if is_later:
         await page.get_by_text("This work continues, although").wait_for()
         await check()
+        await page.get_by_text("Stop all work…").click()
         await page.get_by_role("button", name="Stop all work").click()
     await page.get_by_role("heading", name="Ongoing work").wait_for(state="detached")
     assert (await tidings.callbacks.read(endpoint.id)).status == "disabled"
@@ -184,6 +187,7 @@ async def test_revoking_the_last_key_that_can_create_keys(page, tidings):
     keys = [key async for key in tidings.api_keys.find() if key.mode == "live" and able & {*key.scopes}]
     (last,) = [key for key in keys if key.revoked_at is None]
     await page.goto(f"/access/{last.id}")
+    await page.get_by_text("Revoke key…").click()
     await page.get_by_role("button", name="Revoke").click()
     await page.get_by_text("No other live key can create keys").wait_for()
     assert not await page.get_by_label("Revoke it anyway").is_checked()

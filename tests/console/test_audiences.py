@@ -68,6 +68,7 @@ async def test_adding_and_changing_an_audience_with_conditions(page, check, stac
     row = page.get_by_role("row").filter(has_text=city)
     await expect(row).to_contain_text("Several groups of conditions")
     await page.get_by_role("link", name=city).click()
+    await page.get_by_text("Delete audience…").click()
     await page.get_by_role("button", name=f"Delete {city}").click()
     await page.wait_for_url("**/audiences")
     await expect(page.get_by_role("link", name=city)).to_have_count(0)
@@ -187,6 +188,7 @@ async def test_list_with_the_id_of_a_category(page):
     await page.get_by_text("There is already a category with the ID transactional").wait_for()
     await add_list(page, "Transactional", is_newsletter=False)
     await expect(page.get_by_label("Category")).to_have_value("")
+    await page.get_by_text("Delete audience…").click()
     await page.get_by_role("button", name="Delete Transactional").click()
     await page.wait_for_url("**/audiences")
 
@@ -203,3 +205,95 @@ async def test_new_newsletter_keeps_earlier_opt_outs(page, stack):
     response = await stack.http.get(f"{stack.gateway}/v1/users", params={"email": address})
     [user] = response.json()["users"]
     assert {one["category"] for one in user["opt_outs"]} == {"marketing", f"tips-{tag}"}
+
+
+async def test_everyone_is_chosen_on_purpose(page, check, stack):
+    """An audience without a condition is only stored after a confirmation."""
+    name = f"all-{uuid4().hex[:8]}"
+    await page.goto("/new-audience")
+    await page.get_by_label("Name").fill(name)
+    await page.get_by_role("button", name="Add audience").click()
+    await page.get_by_text("this audience contains all users").wait_for()
+    await check()
+    assert (await stack.http.get(f"{stack.gateway}/v1/audiences/{name}")).status_code == 404
+    await page.get_by_label("Yes, everyone").check()
+    await page.get_by_role("button", name="Add audience").click()
+    await page.get_by_text("Saved.", exact=True).wait_for()
+
+
+async def test_value_with_a_comma_or_another_case(page, check, stack):
+    """A comma is part of a value, unless the condition takes several. Another case gets a hint."""
+    tag = uuid4().hex[:8]
+    for number, city in enumerate((f"Portland {tag}, OR", f"Portland {tag}", f"Leeds {tag}")):
+        await add_person(stack, f"{tag}-{number}", name=city, attributes={"town": city})
+    await page.goto("/new-audience")
+    await page.get_by_label("Add a condition").select_option("Attribute is")
+    await page.get_by_label("Attribute", exact=True).fill("town")
+    await page.get_by_label("Value").fill(f"Portland {tag}, OR")
+    await expect(page.locator("#matches").get_by_role("link")).to_have_text([f"Portland {tag}, OR"])
+    await page.get_by_label("Value").fill(f"leeds {tag}")
+    await page.get_by_text(f'misses values such as "Leeds {tag}"').wait_for()
+    await check()
+    await page.get_by_label("Condition 1").select_option("Attribute is one of")
+    await page.get_by_placeholder("Separate several").fill(f"Portland {tag}, Leeds {tag}")
+    await page.get_by_label("Name").fill(tag)
+    await page.get_by_role("button", name="Add audience").click()
+    await page.get_by_text("Saved.").wait_for()
+    await page.get_by_text("2 users", exact=True).wait_for()
+    await expect(page.get_by_label("Condition 1")).to_have_value("one-of")
+
+
+async def test_members_from_a_mail_program_and_deleting_their_list(page, check, stack):
+    """Names in pasted addresses are not taken for IDs. The question before deleting counts the members."""
+    tag = uuid4().hex[:8]
+    for name in "abcde":
+        await add_person(stack, f"{name}{tag}", email=f"{name}@{tag}.example")
+    await add_list(page, tag, is_newsletter=False)
+    pasted = f'a@{tag}.example, b@{tag}.example\n"Lee, Ann" <c@{tag}.example>; e{tag}, Bo <d@{tag}.example>'
+    await page.get_by_label("Email addresses or IDs").fill(pasted)
+    await page.get_by_role("button", name="Add", exact=True).click()
+    await page.get_by_text("4 users", exact=True).wait_for()
+    await page.get_by_text("Delete audience…").click()
+    await page.get_by_text("The list of 4 members is lost").wait_for()
+    await check()
+
+
+async def test_filters_of_newsletters_respect_their_readers(page, check, stack):
+    """A filter of one list takes its category. One of two lists spares those who have left theirs."""
+    tag = uuid4().hex[:8]
+    tea, coffee = f"tea-{tag}", f"coffee-{tag}"
+    for name in (tea, coffee):
+        await add_list(page, name.capitalize())
+        await page.get_by_text("Saved.").wait_for()
+    for reader, name in (("gone", tea), ("both", tea), ("both", coffee)):
+        body = {"to": {"email": f"{reader}@{tag}.example"}}
+        (
+            await stack.http.post(f"{stack.gateway}/v1/audiences/{name}/subscribe", json=body)
+        ).raise_for_status()
+    for reader in ("gone", "both"):
+        found = await stack.http.get(f"{stack.gateway}/v1/users", params={"email": f"{reader}@{tag}.example"})
+        path = f"{stack.gateway}/v1/users/{found.json()['users'][0]['id']}/preferences"
+        (await stack.http.patch(path, json={"categories": {tea: {"email": False}}})).raise_for_status()
+
+    async def write_to(name, every, conditions):
+        await page.goto("/new-audience")
+        await page.get_by_label("Name").fill(name)
+        await page.get_by_label("Users must meet").select_option(every)
+        for place, (kind, value) in enumerate(conditions):
+            await page.get_by_label("Add a condition").select_option(kind)
+            field = page.locator(f"#value-{place}")
+            await (field.select_option(label=value) if kind == "member" else field.fill(value))
+        await check()
+        await page.get_by_role("button", name="Add audience").click()
+        await page.get_by_role("link", name="Send a broadcast to this audience").click()
+        await page.get_by_role("button", name="Continue").click()
+
+    await write_to(f"Some {tag}", "all", [("member", tea.capitalize()), ("domain", f"{tag}.example")])
+    await expect(page.get_by_label("Category")).to_have_value(tea)
+    await write_to(f"Either {tag}", "any", [("member", tea.capitalize()), ("member", coffee.capitalize())])
+    await page.get_by_label("Subject", exact=True).fill("Cups")
+    await page.get_by_label("Text", exact=True).fill("New cups.")
+    for button in ("Continue", "Check before sending", "Send to"):
+        await page.get_by_role("button", name=button).click()
+    await page.get_by_text("Finished").wait_for()
+    assert [len(await stack.inbox(f"{one}@{tag}.example")) for one in ("gone", "both")] == [0, 1]

@@ -148,11 +148,11 @@ async def test_writing_a_newsletter_over_two_visits(stack, operator, audience):
         await page.get_by_role("button", name="Send to").dblclick()
         await page.get_by_text("Finished").wait_for()
         await press(page, "Copy")
-        await expect(page.get_by_label("Name", exact=True)).to_have_value(f"Copy of {audience} for …")
+        await expect(page.get_by_label("Name", exact=True)).to_have_value("")
         await press(page, "Continue")
         await expect(text_of(page)).to_have_value(written)
         await page.goto("/broadcasts")
-        await expect(page.get_by_role("link", name=f"Continue Copy of {audience}")).to_have_count(1)
+        await expect(page.get_by_role("link", name=f"Continue {audience} for …")).to_have_count(1)
     ada, bo = [await only_email(stack, f"{name}@{audience}.example") for name in ("ada", "bo")]
     assert (ada["subject"], bo["subject"]) == (f"{audience} for Ada King", f"{audience} for there")
     assert re.search(r"Hi Ada, it is <strong[^>]*>spring</strong>", ada["html"])
@@ -492,7 +492,7 @@ async def test_draft_of_a_colleague_opens_as_a_copy(page, operator, audience):
         await other.get_by_role("button", name="Send to").wait_for()
         await expect(other.get_by_text("The original stays")).to_have_count(1)
         await other.goto("/broadcasts")
-        await other.get_by_role("link", name=f"Continue Copy of {audience}").wait_for()
+        await other.get_by_role("link", name=f"Continue {audience}").wait_for()
 
 
 async def test_confirmation_names_what_a_colleague_has_sent(page, check, operator, audience):
@@ -675,3 +675,38 @@ async def test_footer_languages(stack, page, audience):
     await expect(page.get_by_label("Footer language")).to_have_value("fi")
     await press(page, "Continue", "Check before sending", "Send to")
     assert 'lang="fi"' in (await only_email(stack, f"ada@{audience}.example"))["html"]
+
+
+async def test_test_after_an_unsubscribe_says_why_it_has_not_arrived(page, check, stack, audience):
+    """The form shows the outcome of a test, not only that it was accepted."""
+    address = f"me@{audience}.example"
+    await write(page, audience, "Mine", "News")
+    await page.get_by_label("Your address, phone number or ID").fill(address)
+
+    async def says(words):
+        """Send a test. On a busy machine, the form may stop waiting before the outcome is known."""
+        async with page.expect_response(lambda one: "tested" in one.request.headers.get("x-region", "")):
+            await press(page, "Send test")
+        await expect(page.locator("#tested[aria-busy]")).to_have_count(0)
+        return words in await page.locator("#tested").inner_text()
+
+    await eventually(lambda: says("The test was sent"))
+    summary, *_ = await stack.inbox(address)
+    email = (await stack.http.get(f"{stack.simulator}/api/inbox/{summary['id']}")).json()
+    link = re.search(r"https://[\w.:]+/unsubscribe/[\w.~-]+", email["text"])[0]
+    (await stack.http.post(link, data={"List-Unsubscribe": "One-Click"})).raise_for_status()
+    await eventually(lambda: says("The test has not arrived"))
+    await expect(page.locator("#tested")).to_contain_text(re.compile("turned off|opted out", re.IGNORECASE))
+    await check()
+
+
+async def test_broadcast_that_reaches_no_one_says_so(page, check, tidings):
+    """A broadcast without a sent notification is not shown as a success."""
+    name = f"list-{uuid4().hex[:8]}"
+    await tidings.audiences.put(name, NewAudience(name=name))
+    content = InlineContent(email=InlineEmail(subject="News", text="News"))
+    news = BroadcastNotification(channel=Channel.EMAIL, content=content)
+    sent = await tidings.broadcasts.send(NewBroadcast(request_id=name, audience=name, notification=news))
+    await page.goto(f"/broadcasts/{sent.id}")
+    await page.get_by_text("Finished, but reached no one").wait_for()
+    await check()

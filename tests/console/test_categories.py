@@ -1,12 +1,15 @@
 """Categories in the console."""
 
+import re
+from datetime import timedelta
 from uuid import uuid4
 
 import pytest
 from playwright.async_api import expect
 
 from tidings.client.sdk import Tidings
-from tidings.contracts.users import NewCategory
+from tidings.contracts.users import NewCategory, NewUser
+from tidings.kit.ids import now
 
 pytestmark = pytest.mark.long
 
@@ -54,10 +57,60 @@ async def test_adding_changing_and_deleting_a_category(stack, page, check):
     await page.get_by_text("A colleague changed this category").wait_for()
     await page.get_by_role("button", name="Save").click()
     await page.get_by_text("Saved.").wait_for()
+    await page.get_by_text("Delete category…").click()
     await page.get_by_role("button", name=f"Delete {name}").click()
     await page.wait_for_url("**/categories")
     await expect(page.get_by_role("link", name=name)).to_have_count(0)
 
     await page.goto("/categories/security")
+    await page.get_by_text("Delete category…").click()
     await page.get_by_role("button", name="Delete").click()
     await page.get_by_text("is built in").wait_for()
+
+
+async def test_making_a_category_required_asks(stack, page, check):
+    """The question counts the users who have turned the category off."""
+    name = f"tips-{uuid4().hex[:8]}"
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        await tidings.categories.put(name, NewCategory(name=name))
+        user = await tidings.users.add(NewUser(email=f"{name}@example.com"))
+        path = f"{stack.gateway}/v1/users/{user.id}/preferences"
+        (await stack.http.patch(path, json={"categories": {name: {"email": False}}})).raise_for_status()
+        await page.goto(f"/categories/{name}")
+        await page.get_by_label("Users cannot turn it off").check()
+        await page.get_by_role("button", name="Save").click()
+        # Users of other tests may have turned off all emails.
+        await page.get_by_text(re.compile(r"[1-9]\d* users? ha(s|ve) turned off its emails")).wait_for()
+        await check()
+        assert not (await tidings.categories.read(name)).required
+        await page.get_by_label("Make it required anyway").check()
+        await page.get_by_role("button", name="Save").click()
+        await page.get_by_text("Saved.", exact=True).wait_for()
+        assert (await tidings.categories.read(name)).required
+        await tidings.categories.delete(name)
+
+
+async def test_category_of_a_scheduled_broadcast_stays(stack, page, check):
+    """The refusal names the broadcast."""
+    name = f"tips-{uuid4().hex[:8]}"
+    news = {"channel": "email", "category": name, "content": {"email": {"subject": "Tips", "text": "Tips"}}}
+    later = (now() + timedelta(days=1)).isoformat()
+    new = {
+        "request_id": name,
+        "name": "Issue 1",
+        "audience": "everyone",
+        "notification": news,
+        "send_at": later,
+    }
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        await tidings.categories.put(name, NewCategory(name=name))
+        sent = (await stack.http.post(f"{stack.gateway}/v1/broadcasts", json=new)).raise_for_status()
+        try:
+            await page.goto(f"/categories/{name}")
+            await page.get_by_text("Delete category…").click()
+            await page.get_by_role("button", name=f"Delete {name}").click()
+            await page.get_by_text("is needed by the broadcast “Issue 1”").wait_for()
+            await check()
+        finally:
+            await tidings.broadcasts.stop(sent.json()["id"])
+        await tidings.categories.delete(name)

@@ -102,3 +102,6 @@ def test_dns_that_does_not_respond():
     silent = Subject(Area.DNS, "SPF of acme.com").unknown("The DNS gives no answer")
     silent = msgspec.structs.replace(silent, record=record)
     assert summarise_domain([silent]) == "Could not check: the DNS is not responding."
+    correct = Subject(Area.DNS, "DMARC of acme.com").ok("The record is correct")
+    correct = msgspec.structs.replace(correct, record=msgspec.structs.replace(record, kind="DMARC"))
+    assert summarise_domain([silent, correct]) == "Could not check the DNS records for SPF."

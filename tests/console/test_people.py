@@ -277,7 +277,8 @@ async def test_the_inbox_of_a_person(page, tidings, ada, check):
     link = page.get_by_role("link", name="<b>Sold</b> out")
     assert await link.get_attribute("href") == f"/notifications/{sent.id}"
     await check()
-    await page.get_by_role("button", name="Withdraw").click()
+    await page.get_by_text("Withdraw “").click()
+    await page.get_by_role("button", name="Withdraw this message").click()
     await page.get_by_text("The inbox is empty").wait_for()
 
 
@@ -294,7 +295,8 @@ async def test_details_and_devices(page, tidings, ada, check):
     await page.get_by_role("button", name="Save").click()
     await page.get_by_text("Saved.").wait_for()
     await page.get_by_role("link", name="Devices").click()
-    await page.get_by_role("button", name="Remove the android device").click()
+    await page.get_by_text("Remove the android device").click()
+    await page.get_by_role("button", name="Remove this device").click()
     await page.get_by_text("No devices registered", exact=True).wait_for()
     user = await tidings.users.read(ada.id)
     assert (user.time_zone, user.attributes, user.tokens) == ("Europe/Lisbon", {"plan": "silver"}, [])

@@ -73,7 +73,8 @@ async def test_reply_shows_its_keyword(stack, page):
         await page.goto("/replies")
         await expect(page.get_by_text("Tidings treated this reply as STOP")).to_be_visible()
         card = page.locator(".card", has_text=phone)
-        await expect(card.get_by_role("button")).to_have_text(["Delete reply"])
+        await card.get_by_text("Delete reply…").click()
+        await expect(card.get_by_role("button")).to_have_text(["Delete this reply"])
         await tidings.replies.delete((await kept())[0].id)
         await tidings.suppressions.remove((await anext(tidings.suppressions.find(phone=phone))).id)
 

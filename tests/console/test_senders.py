@@ -79,6 +79,7 @@ async def test_adding_changing_and_deleting_a_sender(page, check):
     await page.get_by_role("link", name="Change history").click()
     await page.get_by_role("cell", name=f"changed the sender {name}").wait_for()
     await page.go_back()
+    await page.get_by_text("Delete sender…").click()
     await page.get_by_role("button", name=f"Delete {name}").click()
     await page.wait_for_url("**/senders")
     await expect(page.get_by_role("link", name=name)).to_have_count(0)

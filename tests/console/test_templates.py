@@ -13,7 +13,7 @@ from tidings.client.sdk import Tidings
 from tidings.contracts.contents import LocalContent
 from tidings.contracts.email import EmailContent
 from tidings.contracts.expiry import ExpiresAfter
-from tidings.contracts.templates import NewTemplate, TemplateContent
+from tidings.contracts.templates import NewTemplate, RenderRequest, TemplateContent
 
 pytestmark = pytest.mark.long
 
@@ -518,3 +518,39 @@ async def test_without_scripts(stack, browser, authoring, template_id):
     assert content["en"].email.html == "<p>Good evening {{ name }}</p>"
     assert (content["de"].email.subject, content["de"].email.html) == ("Hallo", content["en"].email.html)
     await context.close()
+
+
+async def test_new_language_has_its_own_plain_text_and_lang(page, check, authoring):
+    """Nothing of the default language stays hidden in a translated email. The review names the language."""
+    name = f"welcome-{next(numbers)}"
+    await authoring.duplicate("welcome", name)
+    await page.goto(f"/templates/{name}/edit")
+    await page.get_by_role("link", name="Add a language").click()
+    await page.get_by_label("Language", exact=True).fill("French")
+    await page.get_by_role("button", name="Add language").click()
+    french = page.get_by_role("region", name="French")
+    await french.get_by_role("textbox", name="Subject").fill("Bienvenue")
+    source = source_in(french)
+    await source.fill((await source.input_value()).replace("Your account is ready", "Votre compte est prêt"))
+    await page.get_by_role("button", name="Review and publish").click()
+    await page.get_by_text("It changes French.").wait_for()
+    await check()
+    await page.get_by_role("button", name="Publish version").click()
+    await page.get_by_text("Version 2 is live").wait_for()
+    email = (await authoring.render(name, RenderRequest(locale="fr"))).email
+    assert "Votre compte est prêt" in email.text
+    assert 'lang="fr"' in email.html
+    assert 'lang="en"' not in email.html
+
+
+async def test_deleting_a_partial_asks(page, check, authoring):
+    """The first click only says what is lost."""
+    name = f"footer-{next(numbers)}"
+    await authoring.put_partial(name, "Goodbye")
+    await page.goto(f"/partials/{name}")
+    await page.get_by_text("Delete partial…").click()
+    await page.get_by_text("Its source is lost").wait_for()
+    await check()
+    await page.get_by_role("button", name=f"Delete {name}").click()
+    await page.wait_for_url("**/partials")
+    assert await authoring.partial(name) is None

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
+from email.utils import getaddresses
 from http import HTTPStatus
 from typing import Any, Final
 
@@ -12,9 +13,11 @@ from litestar.params import FromPath, FromQuery
 
 from tidings.console.audiences.conditions import (
     ATTRIBUTES,
+    AUDIENCE,
     BROADCAST,
     KINDS,
     Draft,
+    Filter,
     draft_of,
     in_words,
     typed_draft,
@@ -46,6 +49,7 @@ AT_ONCE: Final = 10
 MAX_BROADCASTS: Final = 50
 
 _CATEGORY_REJECTIONS: Final = {*INVALID, HTTPStatus.FORBIDDEN}
+_EVERYONE: Final[Sequence[Filter]] = ({}, {"all": []})
 
 routes = Routes()
 
@@ -138,7 +142,7 @@ async def change_members(audience_id: FromPath[str], context: SignedIn) -> Respo
     audience = await context.tidings.audiences.read(audience_id)
     page = _AudiencePage(context, audience)
     draft = _stored_draft(audience)
-    named = form.text("people").split()
+    named = [one for line in form.text("people").splitlines() for one in _read_names(line)]
     removing = form.text("do") == "remove"
     fault = "" if named else "Enter at least one address or ID"
     if len(named) > MAX_CHANGES:
@@ -175,20 +179,27 @@ class _AudiencePage:
         self, draft: Draft, *, why: list[dict[str, Any]] | None = None, **values: object
     ) -> Response[str]:
         """Render the page. `people` are the ids that were typed for a list."""
+        fields = {KINDS[row.kind].field for row in draft.rows if row.kind in KINDS}
         return self._context.render_form(
             "audiences/one.html",
             audience=self._audience,
             draft=draft,
             kinds={name: kind._asdict() for name, kind in KINDS.items()},
             attributes=ATTRIBUTES,
-            broadcasts=await broadcast_names(
-                self._context, [{"field": KINDS[row.kind].field} for row in draft.rows if row.kind in KINDS]
-            ),
+            choices={
+                BROADCAST: await broadcast_names(self._context, [{"field": field} for field in fields]),
+                AUDIENCE: await self._other_audiences() if AUDIENCE in fields else {},
+            },
             categories=await categories_of(self._context) if draft.is_list else [],
             own_category=OWN_CATEGORY,
             why=why,
             **values,
         )
+
+    async def _other_audiences(self) -> dict[str, str]:
+        """The names of the audiences that a condition can name, by id."""
+        own_id = self._audience.id if self._audience else None
+        return {one.id: one.name async for one in self._context.tidings.audiences.find() if one.id != own_id}
 
     async def save(self, audience_id: str, draft: Draft) -> Response[Any]:
         """Store the audience, or show what is wrong with it."""
@@ -196,6 +207,8 @@ class _AudiencePage:
             return await self.show(draft, faults={"filter": "Complete each condition, or remove it"})
         category = audience_id if draft.category == OWN_CATEGORY else draft.category
         try:
+            if self._becomes_everyone(draft) and not self._context.form.text("sure"):
+                return await self.show(draft, matches=await self.matches(draft), asks_everyone=True)
             new = NewAudience(name=draft.name, filter=draft.filter, category=category or None)
             saved = await submit(self._context.tidings.audiences.put(audience_id, new), only=INVALID)
         except ValueError as error:
@@ -203,6 +216,11 @@ class _AudiencePage:
         if isinstance(saved, Rejection):
             return await self.show(draft, faults=saved.faults(_find_form_field))
         return redirect(f"/audiences/{audience_id}?saved=yes")
+
+    def _becomes_everyone(self, draft: Draft) -> bool:
+        return draft.filter in _EVERYONE and (
+            self._audience is None or self._audience.filter not in _EVERYONE
+        )
 
     async def matches(self, draft: Draft) -> FilterPreview | dict[str, str] | None:
         """The people who match the conditions so far."""
@@ -267,12 +285,23 @@ def _summarise_conditions(audience: Audience, broadcasts: Mapping[str, str]) -> 
     if audience.filter is None:
         return "List"
     group = next((name for name in ("all", "any") if name in audience.filter), None)
-    if audience.filter == {"all": []}:
+    if audience.filter in _EVERYONE:
         return "Everyone"
     words = [in_words(one, broadcasts) for one in (audience.filter[group] if group else [audience.filter])]
     return (
         (" or " if group == "any" else " and ").join(words) if all(words) else "Several groups of conditions"
     )
+
+
+def _read_names(line: str) -> list[str]:
+    """The addresses and ids in a line, which may be pasted from a mail program."""
+    if "@" not in line:
+        return line.split()
+    if "<" not in line:
+        return line.replace(",", " ").replace(";", " ").split()
+    # Some programs write `Lee, Ann <…>` without quotes. "Lee" must not be taken for an id.
+    pairs = getaddresses([line.replace(";", ",")], strict=False)
+    return [address for name, address in pairs if address and (name or "@" in address)]
 
 
 async def _change_list(

@@ -15,6 +15,7 @@ from tidings.console.layout.words import indented
 from tidings.contracts.channels import CHANNELS
 
 ATTRIBUTES: Final = "attributes."
+AUDIENCE: Final = "audience"
 BROADCAST: Final = "broadcast"
 Filter = Mapping[str, Any]
 
@@ -57,14 +58,14 @@ KINDS: Final[Mapping[str, Kind]] = {
     },
     "one-off": Kind("Is a one-off recipient", "one_off", "is", value=True),
     "not-one-off": Kind("Is not a one-off recipient", "one_off", "is", value=False),
-    "member": Kind("Is in the audience", "audience", "is", f"ID of an audience. {_SEVERAL}"),
-    "no-member": Kind(
-        "Is not in the audience", "audience", "is", f"ID of an audience. {_SEVERAL}", negated=True
-    ),
+    "member": Kind("Is in the audience", AUDIENCE, "is", "ID of an audience"),
+    "no-member": Kind("Is not in the audience", AUDIENCE, "is", "ID of an audience", negated=True),
     "got": Kind("Got the broadcast", BROADCAST, "is", "ID of a broadcast"),
     "missed": Kind("Did not get the broadcast", BROADCAST, "is", "ID of a broadcast", negated=True),
-    "attribute": Kind("Attribute is", ATTRIBUTES, "is", _SEVERAL),
-    "other-attribute": Kind("Attribute is not", ATTRIBUTES, "is", _SEVERAL, negated=True),
+    "attribute": Kind("Attribute is", ATTRIBUTES, "is"),
+    "other-attribute": Kind("Attribute is not", ATTRIBUTES, "is", negated=True),
+    "one-of": Kind("Attribute is one of", ATTRIBUTES, "in", _SEVERAL),
+    "none-of": Kind("Attribute is none of", ATTRIBUTES, "in", _SEVERAL, negated=True),
     "more": Kind("Attribute is more than", ATTRIBUTES, "more", "A number, or a date such as 2026-11-20"),
     "less": Kind("Attribute is less than", ATTRIBUTES, "less", "A number, or a date such as 2026-11-20"),
     "recent": Kind("Attribute is a date less than … days ago", ATTRIBUTES, "after_days", "Number of days"),
@@ -106,7 +107,8 @@ def _build_condition(row: Row) -> dict[str, Any]:
     kind = KINDS[row.kind]
     value = row.value if kind.value is None else kind.value
     operator = kind.operator
-    if operator == "is" and kind.value is None and "," in row.value:
+    # Only the value of an attribute can contain a comma.
+    if operator == "in" or (operator == "is" and kind.field != ATTRIBUTES and "," in row.value):
         operator = "in"
         value = [one.strip() for one in row.value.split(",") if one.strip()]
     elif operator != "is" and kind.value is None:
@@ -123,7 +125,11 @@ def _parse_condition(source: Any) -> Row | None:  # noqa: ANN401 - any JSON
     (operator, value) = next(((name, one) for name, one in condition.items() if name != "field"), ("", None))
     field = str(condition.get("field", ""))
     attribute = field.removeprefix(ATTRIBUTES) if field.startswith(ATTRIBUTES) else ""
-    wanted = (ATTRIBUTES if attribute else field, "is" if operator == "in" else operator, negated)
+    wanted = (
+        (ATTRIBUTES, operator, negated)
+        if attribute
+        else (field, "is" if operator == "in" else operator, negated)
+    )
     for name, kind in KINDS.items():
         same = (kind.field, kind.operator, kind.negated) == wanted
         if same and kind.value is not None and kind.value == value:

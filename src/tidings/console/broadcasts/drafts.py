@@ -14,19 +14,17 @@ from tidings.console.broadcasts.pace import pace_fields
 from tidings.console.broadcasts.saving import UNKNOWN, DraftState, as_new, save_draft, saved_form, state_of
 from tidings.console.broadcasts.steps import StepView
 from tidings.console.broadcasts.typed import typed_broadcast
-from tidings.console.broadcasts.written import MAX_TITLE
 from tidings.console.layout.forms import Form
 from tidings.console.layout.pages import redirect
 from tidings.console.layout.request_context import SignedIn
 from tidings.console.layout.submitting import submit
-from tidings.console.layout.words import in_words, listed, title_of
+from tidings.console.layout.words import in_words, listed
 from tidings.contracts.base import given
 from tidings.contracts.broadcasts import Broadcast, BroadcastNotification, OncePer
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.scopes import Scope
 from tidings.kit.http.routes import Routes
 
-_COPY_OF: Final = "Copy of "
 _COPIED: Final = {"channel", "priority", "template_id", "variables", "content", "category", "email"}
 """The fields of a notification that the form has."""
 
@@ -45,9 +43,7 @@ async def continue_draft(
     form = saved_form(draft)
     state = state_of(draft)
     if draft.read_only:
-        form = as_new(
-            Form({**form.fields, "name": [_name_of_copy(draft.name or "a draft")], "is_copy": ["yes"]})
-        )
+        form = as_new(Form({**form.fields, "name": [], "is_copy": ["yes"]}))
         state = DraftState()
     shown = StepView("what" if form.text("audience") and step != "who" else "who")
     return await step_page(context, await typed_broadcast(context, form), state, shown)
@@ -62,7 +58,7 @@ async def delete_draft(draft_id: FromPath[UUID], context: SignedIn) -> Redirect:
 
 @routes.post("/{broadcast_id:uuid}/copy")
 async def copy_broadcast(broadcast_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
-    """Start a draft with the audience, the message and the speed of a broadcast, but without its times."""
+    """Start a draft with the audience, the message and the speed of a broadcast, without name and times."""
     context.require(Scope.NOTIFICATIONS_WRITE)
     broadcast = await context.tidings.broadcasts.read(broadcast_id)
     content = await content_fields(context, broadcast)
@@ -74,13 +70,8 @@ async def copy_broadcast(broadcast_id: FromPath[UUID], context: SignedIn) -> Res
     return redirect(f"/broadcasts/drafts/{state.id}?step=who")
 
 
-def _name_of_copy(name: str) -> str:
-    return (_COPY_OF + name.removeprefix(_COPY_OF))[:MAX_TITLE]
-
-
 def _copy_settings(broadcast: Broadcast) -> dict[str, str]:
     settings = {
-        "name": _name_of_copy(title_of(broadcast)),
         "audience": broadcast.audience,
         "include_one_off": "" if broadcast.skip_one_off else "yes",
         "personal": "yes" if broadcast.once_per is OncePer.PERSON else "",

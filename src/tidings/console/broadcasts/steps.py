@@ -11,6 +11,8 @@ from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import Rejection, optional, submit
 from tidings.contracts.broadcast_drafts import DraftPublication
 from tidings.contracts.broadcasts import BroadcastPlan, NewBroadcastTest
+from tidings.contracts.codes import Status
+from tidings.contracts.explaining import Explanation
 from tidings.contracts.scopes import Scope
 
 REQUIRED: Final = "required_category"
@@ -26,14 +28,14 @@ NO_PERMISSION: Final = f"This text can only be sent with the permission to read 
 class StepView:
     """The contents of a page besides the typed values.
 
-    `tested` is the id of the test notification, and `counting` that of the complete dry run.
+    `tested` says what has become of the test notification, and `counting` is the id of the complete dry run.
     """
 
     step: str
     faults: dict[str, str] = field(default_factory=dict)
     plan: BroadcastPlan | None = None
     required: str = ""
-    tested: str = ""
+    tested: Explanation | None = None
     counting: str = ""
 
 
@@ -70,7 +72,7 @@ async def publish_text(context: RequestContext, content: BroadcastContent) -> in
 
 
 async def send_test(context: RequestContext, content: BroadcastContent) -> StepView:
-    """Send a test to the typed address or person."""
+    """Send a test to the typed address or person, and wait a few seconds for its outcome."""
     if faults := content.faults or await written_faults(context, content):
         return StepView("what", {**faults, "user": faults.get("") or "Complete the notification first"})
     person = content.draft.person
@@ -87,7 +89,10 @@ async def send_test(context: RequestContext, content: BroadcastContent) -> StepV
     accepted = await submit(context.tidings.broadcasts.test(test), unless=NO_ACCESS)
     if isinstance(accepted, Rejection):
         return StepView("what", {**rejected_step(accepted, content).faults, "user": accepted.detail})
-    return StepView("what", tested=str(accepted.id))
+    notifications = context.tidings.notifications
+    await optional(notifications.wait(accepted.id), None)
+    unknown = Explanation(id=accepted.id, status=Status.ACCEPTED, settled=False, summary="", steps=[])
+    return StepView("what", tested=await optional(notifications.explain(accepted.id), unknown))
 
 
 def rejected_step(rejection: Rejection, content: BroadcastContent) -> StepView:

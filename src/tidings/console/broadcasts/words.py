@@ -24,6 +24,7 @@ STATES: Final = {
     BroadcastStatus.STOPPED: StateLabel("Stopped", "■", "off"),
     BroadcastStatus.FINISHED: StateLabel("Finished", "✓", "good"),
 }
+NONE_SENT: Final = StateLabel("Finished, but reached no one", "!", "late")
 OUTCOMES: Final = {
     BroadcastOutcome.DELIVERED: MARKS[Status.DELIVERED],
     BroadcastOutcome.SENT: MARKS[Status.SENT],
@@ -93,18 +94,20 @@ def shown(broadcast: Broadcast) -> dict[str, Any]:
     final = sum(one.count for one in failures if one.reason in FINAL_REASONS)
     read_only = any(one.code == "read_only" for one in broadcast.warnings)
     is_correctable = broadcast.status is BroadcastStatus.FINISHED and progress.failed > 0
+    reached = progress.sent + progress.delivered
+    is_in_vain = broadcast.status is BroadcastStatus.FINISHED and not reached
     return {
         "broadcast": broadcast,
         "read_only": read_only,
         "path_of": f"/broadcasts/{broadcast.id}",
         "title": title_of(broadcast),
-        "state": STATES[broadcast.status],
+        "state": NONE_SENT if is_in_vain else STATES[broadcast.status],
         "over": broadcast.status in _OVER,
         "editable": not read_only and (broadcast.status in _EDITABLE or is_correctable),
         "retryable": broadcast.status is not BroadcastStatus.STOPPED and progress.failed > final,
         "local": wall_clock(broadcast.send_at_local),
         "done": progress.people - progress.waiting - progress.on_hold,
-        "reached": progress.sent + progress.delivered,
+        "reached": reached,
     }
 
 

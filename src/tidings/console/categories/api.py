@@ -14,11 +14,15 @@ from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.results.summary import summary_of
 from tidings.console.templates.languages import KNOWN, language_code, language_name
 from tidings.contracts.base import slug_of
+from tidings.contracts.broadcasts import BroadcastNotification, NewBroadcast
 from tidings.contracts.codes import Channel
+from tidings.contracts.contents import InlineContent
 from tidings.contracts.digests import Digest
+from tidings.contracts.email import InlineEmail
 from tidings.contracts.results import ResultSplit
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import Category, CategoryWords, NewCategory
+from tidings.contracts.users.consent import ObstacleReason
 from tidings.kit.http.routes import Routes
 
 TRANSLATED: Final = ("language", "translated_name", "translated_description")
@@ -27,6 +31,11 @@ INVALID: Final = {HTTPStatus.FORBIDDEN, HTTPStatus.CONFLICT, HTTPStatus.UNPROCES
 OUTDATED: Final = (
     "A colleague changed this category after you opened it. Your text is still here. "
     "To replace the other changes, save again"
+)
+_SWITCHED_OFF: Final = (
+    ObstacleReason.CATEGORY_SWITCHED_OFF,
+    ObstacleReason.SENDER_SWITCHED_OFF,
+    ObstacleReason.CHANNEL_SWITCHED_OFF,
 )
 
 routes = Routes()
@@ -80,12 +89,15 @@ async def save_category(category_id: FromPath[str], context: SignedIn) -> Respon
     form = context.form
     if is_outdated(form, category):
         return await _render_category_form(context, form, category=category, faults={"": OUTDATED})
+    if form.text("required") and not category.required and not form.text("sure"):
+        question = await _ask_about_required(context, category)
+        return await _render_category_form(context, form, category=category, question=question)
     return await _store_category(category_id, form, context, category=category)
 
 
 @routes.post("/categories/{category_id:str}/delete")
 async def delete_category(category_id: FromPath[str], context: SignedIn) -> Response[Any]:
-    """Delete a category, unless it is built in or an API key uses it."""
+    """Delete a category, unless it is built in, or an API key or scheduled work needs it."""
     deleted = await submit(context.tidings.categories.delete(category_id), only={HTTPStatus.CONFLICT})
     if isinstance(deleted, Rejection):
         category = await context.tidings.categories.read(category_id)
@@ -93,6 +105,20 @@ async def delete_category(category_id: FromPath[str], context: SignedIn) -> Resp
             context, _fill_form(category), category=category, faults={"delete": deleted.detail}
         )
     return redirect("/categories")
+
+
+async def _ask_about_required(context: RequestContext, category: Category) -> str:
+    """The question before a category becomes required. A dry run counts the users who refuse its emails."""
+    content = InlineContent(email=InlineEmail(subject="-", text="-"))
+    email = BroadcastNotification(channel=Channel.EMAIL, content=content, category=category.id)
+    to_all = NewBroadcast(audience="everyone", notification=email, skip_one_off=False)
+    users = "Users who have turned it off"
+    if plan := await or_none(context.tidings.broadcasts.plan(to_all)):
+        count = sum(plan.skipped.get(reason, 0) for reason in _SWITCHED_OFF)
+        has = "user has" if count == 1 else "users have"
+        if count:
+            users = f"{'' if plan.exact else 'At least '}{count:,} {has} turned off its emails. They"
+    return f"Not saved yet. {users} will get this category anyway, and cannot unsubscribe."
 
 
 async def _store_category(

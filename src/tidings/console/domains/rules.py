@@ -82,6 +82,8 @@ def summarise_domain(findings: Sequence[Finding]) -> str:
         return f"{whose} not set up yet. Fix the DNS records {wrong}."
     if all(one.severity is Severity.UNKNOWN for one in records):
         return SILENT
+    if unknown := _name_records(records, Severity.UNKNOWN, several=several):
+        return f"Could not check the DNS records {unknown}."
     set_up = "Your domains are set up" if several else "Your domain is set up"
     if better := _name_records(records, Severity.WARNING, several=several):
         return f"{set_up}, but you can improve the records {better}."

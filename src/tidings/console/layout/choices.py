@@ -19,7 +19,7 @@ async def senders_of(context: RequestContext) -> dict[str, str]:
     """The names of the senders that the person can use, by id. Empty if there is nothing to choose."""
     found = await optional(context.tidings.senders.find().page(limit=MAX_SENDERS), Senders(senders=[]))
     names = {sender.id: f"{sender.name} <{sender.address}>" for sender in found.senders}
-    return {DEFAULT_SENDER: "The address in TIDINGS_EMAIL_SENDER", **names} if names else {}
+    return {DEFAULT_SENDER: "The default sender", **names} if names else {}
 
 
 async def template_ids(context: RequestContext) -> list[str]:

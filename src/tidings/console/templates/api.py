@@ -123,9 +123,11 @@ async def roll_back(template_id: FromPath[str], context: SignedIn) -> Response[A
 
 
 @routes.post("/{template_id:str}/archive")
-async def archive(template_id: FromPath[str], context: SignedIn) -> Redirect:
+async def archive(template_id: FromPath[str], context: SignedIn) -> Response[Any]:
     """Archive a template, so that new notifications with it are rejected."""
-    await context.tidings.authoring.archive(template_id)
+    archived = await submit(context.tidings.authoring.archive(template_id), only={"template_in_use"})
+    if isinstance(archived, Rejection):
+        return await _render_template_page(context, template_id, fault=archived.detail)
     return redirect(f"/templates/{template_id}")
 
 

@@ -15,11 +15,16 @@ from tidings.console.templates.fields import (
     buttons_of,
     content_of,
     in_json,
-    is_of_language,
     pretty,
     with_all_fields,
 )
-from tidings.console.templates.languages import KNOWN, language_code, language_name, languages_in
+from tidings.console.templates.languages import (
+    KNOWN,
+    copy_language,
+    language_code,
+    language_name,
+    languages_in,
+)
 from tidings.console.templates.previews import as_typed, listed, person_of, render_preview, sampled
 from tidings.console.templates.translation import from_handlebars, is_foreign, with_variables
 from tidings.console.templates.typed import sample_fields, typed_fields
@@ -94,12 +99,7 @@ async def add_language(context: RequestContext, template_id: str, form: Form) ->
     elif f"{code}.email.subject" in fields:
         faults = [SourceFault("", f"{language_name(code)} already exists")]
     else:
-        first = fields.get("default_locale", "en")
-        fields |= {
-            f"{code}{name.removeprefix(first)}": text
-            for name, text in fields.items()
-            if is_of_language(name) and name.startswith(f"{first}.")
-        }
+        fields |= copy_language(fields, code)
     values = {"chosen": MORE, "new_locale": form.text("new_locale")} if faults else {"chosen": code}
     return await _changed_page(context, template_id, form, fields, faults=faults, **values)
 

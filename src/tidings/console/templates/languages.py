@@ -1,5 +1,6 @@
 """Names of languages, and what a template lacks in each of them."""
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import lru_cache
@@ -8,7 +9,7 @@ from typing import Final
 from babel import Locale, UnknownLocaleError, localedata
 
 from tidings.console.layout.words import OTHERS
-from tidings.console.templates.fields import Fields, locales_in
+from tidings.console.templates.fields import Fields, is_of_language, locales_in
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,6 +27,9 @@ _COMMON: Final = (
 )
 KNOWN: Final = _COMMON.split()
 """Languages to choose from. Any other can be typed."""
+_DECLARED_LANGUAGE: Final = re.compile(
+    r"""(\{%-?\s*block lang\s*-?%\}|<(?:html|mjml)\b[^<>]*?\slang=["']?)[\w-]+"""
+)
 
 
 @lru_cache(maxsize=1_000)
@@ -63,6 +67,24 @@ def _index_native_names() -> dict[str, str]:
     return {name.casefold(): code for name, code in names if name}
 
 
+def copy_language(fields: Fields, code: str) -> dict[str, str]:
+    """The fields of a new language, with the texts of the default one.
+
+    Its plain text is generated from its email, because a copy would be sent untranslated.
+    """
+    first = fields.get("default_locale", "en")
+    copied = {
+        f"{code}{name.removeprefix(first)}": text
+        for name, text in fields.items()
+        if is_of_language(name) and name.startswith(f"{first}.")
+    }
+    source = copied.get(f"{code}.email.source", "")
+    if source.strip():
+        copied[f"{code}.email.source"] = _DECLARED_LANGUAGE.sub(lambda found: found[1] + code, source)
+        copied[f"{code}.email.text"] = ""
+    return copied
+
+
 def languages_in(fields: Fields) -> list[TemplateLanguage]:
     """The languages in the form, the default one first."""
     parts = {code: set(_list_filled_parts(fields, code)) for code in locales_in(fields)}
@@ -80,8 +102,6 @@ def languages_in(fields: Fields) -> list[TemplateLanguage]:
 def _list_filled_parts(fields: Fields, code: str) -> Iterator[str]:
     if fields.get(f"{code}.email.subject") or fields.get(f"{code}.email.source"):
         yield "email"
-    if fields.get(f"{code}.email.text"):
-        yield "plain text"
     for channel, label in OTHERS.items():
         if any(fields.get(f"{code}.{channel}.{name}") for name in label.fields):
             yield channel

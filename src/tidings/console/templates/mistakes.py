@@ -32,8 +32,8 @@ _MARKUP = re.compile(r"<[^<>]*+>")
 def outdated_plain_texts(old: Mapping[str, LocalContent], new: Mapping[str, LocalContent]) -> Iterator[str]:
     """A warning for each language whose own plain text did not follow the words and links of its email."""
     for locale, local in new.items():
-        before = old[locale].email if locale in old else None
         after = local.email
+        before = old[locale].email if locale in old else _find_original(old, after)
         if before is None or after is None or not after.text:
             continue
         had = _extract_texts(before)
@@ -48,6 +48,12 @@ def outdated_plain_texts(old: Mapping[str, LocalContent], new: Mapping[str, Loca
             yield f"{name}: the plain text still says “{quoted}”, but the email does not."
         elif had != has and before.text == after.text:
             yield f"{name}: the words or links of the email have changed, but its plain text has not."
+
+
+def _find_original(old: Mapping[str, LocalContent], copy: EmailContent | None) -> EmailContent | None:
+    """The email from which a new language has its plain text."""
+    emails = (local.email for local in old.values() if local.email)
+    return next((one for one in emails if copy and one.text == copy.text), None)
 
 
 def _extract_texts(email: EmailContent) -> dict[str, None]:

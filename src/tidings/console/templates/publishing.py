@@ -129,6 +129,7 @@ async def _render_review_page(
         broadcasts=broadcasts,
         outdated=[*outdated],
         changes=changes_in(difference.fields) if difference else [],
+        changed=[language_name(code) for code in _list_changed_languages(difference)],
         languages=languages,
         locale=chosen,
         subject=email.subject if email else "",
@@ -147,10 +148,14 @@ async def _unfinished_broadcasts(context: RequestContext, template_id: str) -> l
     return [one for page in pages for one in page.broadcasts if one.notification.template_id == template_id]
 
 
+def _list_changed_languages(difference: TemplateDifference | None) -> list[str]:
+    paths = (one.field.split(".") for one in (difference.fields if difference else ()))
+    return list(dict.fromkeys(path[1] for path in paths if path[0] == "content"))
+
+
 def _list_email_languages(template: Template, difference: TemplateDifference | None) -> list[str]:
     """The languages with an email, beginning with those that differ from the live version."""
-    fields = difference.fields if difference else ()
-    changed = {one.field.removeprefix("content.").partition(".")[0] for one in fields}
+    changed = _list_changed_languages(difference)
     emails = (code for code, local in template.content.items() if local.email)
     return sorted(emails, key=lambda code: (code not in changed, code != template.default_locale, code))
 
