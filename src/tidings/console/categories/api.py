@@ -22,7 +22,6 @@ from tidings.contracts.email import InlineEmail
 from tidings.contracts.results import ResultSplit
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import Category, CategoryWords, NewCategory
-from tidings.contracts.users.consent import ObstacleReason
 from tidings.kit.http.routes import Routes
 
 TRANSLATED: Final = ("language", "translated_name", "translated_description")
@@ -31,11 +30,6 @@ INVALID: Final = {HTTPStatus.FORBIDDEN, HTTPStatus.CONFLICT, HTTPStatus.UNPROCES
 OUTDATED: Final = (
     "A colleague changed this category after you opened it. Your text is still here. "
     "To replace the other changes, save again"
-)
-_SWITCHED_OFF: Final = (
-    ObstacleReason.CATEGORY_SWITCHED_OFF,
-    ObstacleReason.SENDER_SWITCHED_OFF,
-    ObstacleReason.CHANNEL_SWITCHED_OFF,
 )
 
 routes = Routes()
@@ -113,11 +107,10 @@ async def _ask_about_required(context: RequestContext, category: Category) -> st
     email = BroadcastNotification(channel=Channel.EMAIL, content=content, category=category.id)
     to_all = NewBroadcast(audience="everyone", notification=email, skip_one_off=False)
     users = "Users who have turned it off"
-    if plan := await or_none(context.tidings.broadcasts.plan(to_all)):
-        count = sum(plan.skipped.get(reason, 0) for reason in _SWITCHED_OFF)
+    plan = await or_none(context.tidings.broadcasts.plan(to_all))
+    if plan and (count := plan.skipped.get("opted_out")):
         has = "user has" if count == 1 else "users have"
-        if count:
-            users = f"{'' if plan.exact else 'At least '}{count:,} {has} turned off its emails. They"
+        users = f"{'' if plan.exact else 'At least '}{count:,} {has} turned off its emails. They"
     return f"Not saved yet. {users} will get this category anyway, and cannot unsubscribe."
 
 
