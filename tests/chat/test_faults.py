@@ -50,7 +50,7 @@ async def test_failures_open_no_breaker(
     assert "failing" not in repr(
         (posting.events(messages), [letters[str(one.notification_id)] for one in messages])
     )
-    assert "rejected the last" not in (await service.get("/diagnosis")).raise_for_status().text
+    assert " since " not in (await service.get("/diagnosis")).raise_for_status().text
     healthy = await posting.post(await posting.user("webhook", posting.address("webhook")))
     assert await posting.ends(healthy) == [SENT_AT_ONCE]
     assert len(posting.events(healthy)) == 1

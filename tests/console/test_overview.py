@@ -17,6 +17,7 @@ from tidings.client.sdk import Tidings
 from tidings.console.layout.measures import is_alarming
 from tidings.console.layout.pages import Pages
 from tidings.console.overview.attention import (
+    UNCHECKED,
     AttentionItem,
     in_order,
     of_dead_letters,
@@ -248,16 +249,26 @@ def test_problems_link_to_the_right_page():
     suspended = replace(endpoint, status=EndpointStatus.SUSPENDED, status_because="It always failed")
     needs = [
         *of_diagnosis(diagnosis),
-        *of_dead_letters(DeadLetterGroups(groups=[*unreachable, group], more=True), most=3),
+        *of_dead_letters(
+            DeadLetterGroups(groups=[*unreachable, group], more=True), {"replayed": "no"}, most=3
+        ),
         *of_endpoints([endpoint, suspended]),
     ]
     assert [(need.words, need.link, need.detail) for need in needs] == [
         ("An email domain has a problem", "/domains", "example.com: It has no SPF record. Add one"),
         ("The message broker has a problem", None, "connection"),
         ("A provider has a problem", None, "ses"),
-        ("1,117 dead letters", "/dead-letters?group=5f0c2e9a41b7", "All delivery attempts failed"),
-        ("12 dead letters", "/dead-letters", "These users have no address or device for the channel"),
-        ("Dead letters with other causes", "/dead-letters", ""),
+        (
+            "1,117 dead letters",
+            "/dead-letters?replayed=no&group=5f0c2e9a41b7",
+            "All delivery attempts failed",
+        ),
+        (
+            "12 dead letters",
+            "/dead-letters?replayed=no",
+            "These users have no address or device for the channel",
+        ),
+        ("Dead letters with other causes", "/dead-letters?replayed=no", ""),
         ("A callback endpoint was suspended by Tidings", "/callbacks", "crm.example.com: It always failed"),
     ]
     assert [need.technical for need in needs if need.technical] == [
@@ -266,7 +277,7 @@ def test_problems_link_to_the_right_page():
         "421 Too many connections",
     ]
     causes = [*unreachable, group, replace(group, group="other", cause="421 Try again later", count=3)]
-    needs = of_dead_letters(DeadLetterGroups(groups=causes, more=False), most=1)
+    needs = of_dead_letters(DeadLetterGroups(groups=causes, more=False), {}, most=1)
     assert sum(need.count for need in needs) == 1_120
 
 
@@ -277,7 +288,7 @@ def test_bounces_are_not_urgent_and_template_errors_name_the_template():
         DeadLetterGroup(group="a", reason="recipient_refused", cause="550 No such user", **times),
         DeadLetterGroup(group="b", reason="render_failed", cause="Divided by 0", template_id="tea", **times),
     ]
-    needs = list(of_dead_letters(DeadLetterGroups(groups=groups, more=False), most=3))
+    needs = list(of_dead_letters(DeadLetterGroups(groups=groups, more=False), {}, most=3))
     assert [need.count for need in needs] == [1]  # the number in the navigation
     assert [(need.words, need.detail, need.bad) for need in needs] == [
         ("1 dead letter from the template tea", "The template could not be filled in: Divided by 0", True),
@@ -300,6 +311,13 @@ def test_overview_lists_warnings_after_errors_and_each_provider_once():
         ("ses is unavailable", "", True),
         ("An email domain has a problem", "DKIM: There is no key. Set one", False),
     ]
+
+
+def test_unchecked_provider_is_a_missing_check():
+    """If a provider does not respond to the doctor, the overview does not know that all is well."""
+    silent = Subject(Area.PROVIDERS, "ses").unknown("It did not respond to a login within 4 s")
+    diagnosis = Diagnosis(severity=Severity.UNKNOWN, checked_at=NOON, findings=[silent])
+    assert list(of_diagnosis(diagnosis)) == [UNCHECKED]
 
 
 def test_overview_links_to_a_paused_broadcast():

@@ -2,7 +2,7 @@
 
 import re
 import signal
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 
 import msgspec
 import pytest
@@ -17,50 +17,63 @@ from tidings.contracts.providers import (
     BreakerState,
     ChannelStates,
     LanePlace,
+    ProviderHealth,
     ProviderState,
     ProviderStates,
     RecentCalls,
 )
-from tidings.kit.ids import now
 
-AT = now()
+AT = datetime(2026, 1, 31, 12, tzinfo=UTC)
+WHEN = "2026-01-31T12:00:00Z"
 WELL = ProviderState(
     channel=Channel.EMAIL,
     name="relay",
     kind="smtp",
+    health=ProviderHealth.HEALTHY,
     state=BreakerState.CLOSED,
     since=AT,
     workers=2,
     lanes=[LanePlace(lane=Priority.NORMAL, position=1, share=1)],
     recent=RecentCalls(seconds=300, calls=100, failures=0),
 )
+IDLE = msgspec.structs.replace(WELL, name="spare", health=ProviderHealth.IDLE)
+HEALTH = {
+    Reason.CREDENTIAL_REFUSED: ProviderHealth.CREDENTIALS_REJECTED,
+    Reason.PROVIDER_UNAVAILABLE: ProviderHealth.DOWN,
+    Reason.PROVIDER_THROTTLED: ProviderHealth.THROTTLED,
+    Reason.BUDGET_SPENT: ProviderHealth.BUDGET_SPENT,
+}
 
 
 def resting(reason, name="relay", workers=("a", "b")):
     """A provider that workers do not use."""
     until = AT + timedelta(minutes=1)
     changes = {"state": BreakerState.OPEN, "reason": reason, "until": until, "resting": [*workers]}
-    return msgspec.structs.replace(WELL, name=name, **changes)
+    return msgspec.structs.replace(WELL, name=name, health=HEALTH[reason], **changes)
 
 
 @pytest.mark.parametrize(
     ("providers", "words"),
     [
-        ([WELL], "All providers are healthy."),
+        ([WELL, IDLE], "In the last five minutes, relay has accepted messages."),
+        ([IDLE], "No provider has accepted a message in the last five minutes."),
         (
             [resting(Reason.CREDENTIAL_REFUSED)],
             (
-                "The problem is on your side: relay rejects your credentials. "
+                f"The problem is on your side: relay has rejected your credentials since {WHEN}. "
                 "Emails wait, which does not count as a failed attempt."
             ),
         ),
         (
             [resting(Reason.PROVIDER_UNAVAILABLE, "ses"), WELL],
-            "The problem is at the provider: ses is down. Emails are sent through relay instead.",
+            f"The problem is at the provider: ses has been down since {WHEN}. Emails go to relay instead.",
         ),
         (
             [resting(Reason.PROVIDER_THROTTLED, workers=["a"])],
-            "The problem is at the provider: relay asked for a pause. Other workers can still use it.",
+            (
+                f"The problem is at the provider: relay asked for a pause at {WHEN}. "
+                "Other workers can still use it."
+            ),
         ),
         (
             [resting(Reason.BUDGET_SPENT)],
@@ -72,8 +85,8 @@ def resting(reason, name="relay", workers=("a", "b")):
         (
             [resting(Reason.PROVIDER_UNAVAILABLE, "ses"), resting(Reason.CREDENTIAL_REFUSED, "it")],
             (
-                "There are problems on both sides: it rejects your credentials; ses is down. "
-                "Emails wait, which does not count as a failed attempt."
+                f"There are problems on both sides: it has rejected your credentials since {WHEN}; "
+                f"ses has been down since {WHEN}. Emails wait, which does not count as a failed attempt."
             ),
         ),
     ],
@@ -98,7 +111,10 @@ def test_overview_says_what_a_provider_does():
     providers = [WELL, resting(Reason.PROVIDER_UNAVAILABLE), resting(Reason.PROVIDER_THROTTLED, name="ses")]
     states = ChannelStates(channel=Channel.EMAIL, workers=2, providers=providers)
     found = of_providers(ProviderStates(checked_at=AT, channels=[states]))
-    assert [one.words for one in found] == ["relay is down", "ses asked for a pause"]
+    assert [one.words for one in found] == [
+        f"The email provider relay has been down since {WHEN}",
+        f"The email provider ses asked for a pause at {WHEN}",
+    ]
 
 
 def test_rounded_shares():
@@ -128,7 +144,7 @@ async def test_failing_provider(stack, page, check):
         await stack.accept(channel)
     row = push.get_by_role("row").filter(has_text="fcm")
     await row.get_by_text("✕ Unavailable").wait_for()
-    await page.get_by_text(re.compile(r"The problem is at the provider: .*fcm is down")).wait_for()
+    await page.get_by_text(re.compile(r"The problem is at the provider: .*fcm has been down")).wait_for()
     assert "may connect to it" in await row.inner_text()
     assert await row.get_by_role("link", name="status page").is_visible()
     await check()

@@ -2,9 +2,11 @@
 
 from datetime import datetime
 from enum import StrEnum
+from typing import Final
 
 from tidings.contracts.base import Outgoing
 from tidings.contracts.codes import Channel, ErrorOwner, Priority, Reason
+from tidings.kit.formats.datetimes import format_time
 
 
 class BreakerState(StrEnum):
@@ -18,6 +20,44 @@ class BreakerState(StrEnum):
     """After a pause: one call at a time, and one more with each success."""
     PAUSED = "paused"
     """No calls are made, because the provider asked for a pause."""
+
+
+class ProviderHealth(StrEnum):
+    """What a provider's responses show, the worst first."""
+
+    CREDENTIALS_REJECTED = "credentials_rejected"
+    DOWN = "down"
+    """It keeps failing, cannot be reached, or does not respond."""
+    MESSAGES_REJECTED = "messages_rejected"
+    """It has permanently rejected the last five messages or more."""
+    SENDER_REJECTED = "sender_rejected"
+    RECIPIENTS_REJECTED = "recipients_rejected"
+    """It keeps deferring recipients, or denying the permission to send to them."""
+    THROTTLED = "throttled"
+    BUDGET_SPENT = "budget_spent"
+    FAILING = "failing"
+    """Its last call has failed, or calls fail again and again."""
+    HEALTHY = "healthy"
+    """It has accepted a message in the last five minutes."""
+    IDLE = "idle"
+    """It has accepted no message in that time, and has no known problem."""
+
+    @property
+    def rank(self) -> int:
+        """The position in this list."""
+        return list(ProviderHealth).index(self)
+
+
+_PROBLEMS: Final = {
+    ProviderHealth.CREDENTIALS_REJECTED: "has rejected your credentials since {}",
+    ProviderHealth.DOWN: "has been down since {}",
+    ProviderHealth.MESSAGES_REJECTED: "has rejected every message since {}",
+    ProviderHealth.SENDER_REJECTED: "has rejected a sender since {}",
+    ProviderHealth.RECIPIENTS_REJECTED: "has rejected many recipients since {}",
+    ProviderHealth.THROTTLED: "asked for a pause at {}",
+    ProviderHealth.BUDGET_SPENT: "has used up its budget",
+    ProviderHealth.FAILING: "has had failures since {}",
+}
 
 
 class LanePlace(Outgoing, frozen=True, kw_only=True):
@@ -72,17 +112,17 @@ class ProviderState(Outgoing, frozen=True, kw_only=True):
     """The health of one provider.
 
     `address` is its address, such as `smtp.example.com:587`, if the settings contain it. If workers differ,
-    `state` is the worst one, and `resting` lists the workers that do not use the provider now. `reason` and
-    `detail` say why, and `remedy` what to do. `until` is the latest time of the next try. If the state is
-    `closed` and the reason is `credential_refused`, the provider only rejects a sender, and works for others.
-    With `reserved_for`, it has instead rejected many recipients in a row. That field lists the priorities
-    that can still use the provider, also with `budget_spent`.
+    `health` is the worst one, and `resting` lists the workers that do not use the provider now. A problem
+    began at `since`, `detail` has the provider's response, and `remedy` says what to do. If notifications
+    wait because of it, `reason` is their code, and `until` the latest time of the next try. If only lower
+    priorities wait, `reserved_for` lists the others.
     """
 
     channel: Channel
     name: str
     kind: str
     address: str | None = None
+    health: ProviderHealth = ProviderHealth.IDLE
     state: BreakerState
     reason: Reason | None = None
     detail: str | None = None
@@ -97,6 +137,17 @@ class ProviderState(Outgoing, frozen=True, kw_only=True):
     recent: RecentCalls
     last_refusal: ProviderRefusal | None = None
     status_page: str | None = None
+
+    @property
+    def problem(self) -> str:
+        """The problem and its start, as the end of a sentence about the provider; empty if it has none."""
+        return _PROBLEMS.get(self.health, "").format(format_time(self.since))
+
+    @property
+    def is_urgent(self) -> bool:
+        """Whether the problem is an error. An outage may be over if nothing has tested it after a pause."""
+        is_untested = self.health is ProviderHealth.DOWN and self.state is BreakerState.HALF_OPEN
+        return self.health.rank < ProviderHealth.THROTTLED.rank and not is_untested
 
 
 class ChannelStates(Outgoing, frozen=True, kw_only=True):

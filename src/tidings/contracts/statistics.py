@@ -55,7 +55,8 @@ class ChannelBacklog(Outgoing, frozen=True, kw_only=True):
 
     Scheduled notifications and those held back by quiet hours are not counted until they are due. If `more`
     is true, even more are waiting than `waiting` says. `oldest_due_at` is when the first of them was due. If
-    an outage holds them up, `cause` describes it, and `next_try_at` is the latest time of the next try.
+    an outage holds them up, `cause` describes it, and `next_try_at` is the latest time of the next try. If a
+    provider rejects every message, so that notifications fail instead of waiting, `failure` says so.
     """
 
     channel: Channel
@@ -64,6 +65,9 @@ class ChannelBacklog(Outgoing, frozen=True, kw_only=True):
     oldest_due_at: datetime | None = None
     cause: Annotated[str | None, Meta(examples=["the email provider relay has been down"])] = None
     next_try_at: datetime | None = None
+    failure: Annotated[str | None, Meta(examples=["the email provider relay has rejected every message"])] = (
+        None
+    )
 
 
 class Backlog(Outgoing, frozen=True, kw_only=True):

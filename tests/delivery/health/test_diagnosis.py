@@ -70,7 +70,7 @@ async def test_diagnosis_after_pause(settings, simulator, service_token):
 
         async def is_warning():
             found = (await http.get("/diagnosis")).json()
-            return [one["severity"] for one in found if "pause" in one["detail"]] == ["warning"]
+            return [one["severity"] for one in found if "been down since" in one["detail"]] == ["warning"]
 
         await eventually(is_warning)
 

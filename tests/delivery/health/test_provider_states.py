@@ -14,7 +14,7 @@ from support.ports import free_port
 from support.serving import service_process
 from support.timeouts import TIMEOUT
 from tidings.contracts.codes import Channel, ErrorOwner, Priority, Reason
-from tidings.contracts.providers import BreakerState, ChannelStates, LanePlace
+from tidings.contracts.providers import BreakerState, ChannelStates, LanePlace, ProviderHealth
 from tidings.delivery.health.provider_states.reports import ProviderReport, WorkerReport, lane_positions
 from tidings.delivery.health.provider_states.rules import merge_reports
 from tidings.delivery.outcome import Evidence, ProviderAccepted, Refused
@@ -47,8 +47,15 @@ def together(*reports):
 def test_merged_state_shows_worst_report():
     """It names the workers that have paused the provider, and counts the calls of all."""
     rests = {"state": BreakerState.OPEN, "until": AT + timedelta(seconds=9)}
-    away = reported(reason=Reason.PROVIDER_UNAVAILABLE, detail="5 failures in a row", **rests)
-    refuses = reported(reason=Reason.CREDENTIAL_REFUSED, detail="535 Wrong password", **rests)
+    away = reported(
+        reason=Reason.PROVIDER_UNAVAILABLE, health=ProviderHealth.DOWN, detail="5 failures in a row", **rests
+    )
+    refuses = reported(
+        reason=Reason.CREDENTIAL_REFUSED,
+        health=ProviderHealth.CREDENTIALS_REJECTED,
+        detail="535 Wrong password",
+        **rests,
+    )
     state = together(reported(), away, refuses)
     assert (state.workers, state.resting, state.reason) == (3, ["w1", "w2"], Reason.CREDENTIAL_REFUSED)
     assert "credentials" in state.remedy
@@ -67,7 +74,7 @@ def test_provider_address_without_login():
 
 
 def test_last_refusal_is_about_provider():
-    """Only errors of the provider are shown, not those of recipients or messages. Addresses are shortened."""
+    """The error of a single recipient is not shown, and is not a failure. Addresses are shortened."""
     clock = [0.0]
     log = CallLog(lambda: clock[0])
     log.add(TAKEN, 0.02)

@@ -118,11 +118,11 @@ async def test_retries_of_one_failing_email_pause_nothing(
 
 
 async def severities_and_alert(handler: EmailHandler) -> tuple[list[str], float | None]:
-    """The doctor's findings on the recent sends of `relay`, and the gauge of its alert."""
-    findings = await provider_checks("email", handler.runtime.routes)[1].examine()
+    """The doctor's warnings and errors about `relay`, and the gauge of its alert."""
+    findings = await provider_checks("email", handler.runtime.routes, handler.runtime.providers)[0].examine()
     labels = {"channel": "email", "provider": "relay"}
     gauge = REGISTRY.get_sample_value("tidings_provider_credential_refused", labels)
-    return [one.severity for one in findings], gauge
+    return [one.severity for one in findings if one.severity != "ok"], gauge
 
 
 async def test_quiet_installation_reports_a_missing_permission(
@@ -181,7 +181,7 @@ async def test_five_rejected_users_hold_bulk(
         routes = handler.runtime.routes
         assert await attempts_used(handler, rejected * 2) == 0
         assert routes.capacity(Priority.BULK) == 0
-        (finding,) = await provider_checks("email", routes)[1].examine()
+        (finding,) = await provider_checks("email", routes, handler.runtime.providers)[0].examine()
         assert "5 different recipients" in finding.detail
         (state,) = (await handler.runtime.providers.read()).providers
         assert state.reason is Reason.CREDENTIAL_REFUSED

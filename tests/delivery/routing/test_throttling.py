@@ -113,7 +113,7 @@ async def test_batch_with_last_permit_is_not_blocked(runtime):
 
 async def test_doctor_suggests_per_second(runtime):
     """While the provider keeps throttling, the doctor names the setting that avoids the pauses."""
-    check = provider_checks("email", runtime.routes)[-1]
+    check = provider_checks("email", runtime.routes, runtime.providers)[-1]
     assert await check.examine() == []
     find_limit(route_of(runtime), 14)
     (finding,) = await check.examine()

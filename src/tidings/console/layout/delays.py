@@ -31,16 +31,16 @@ def waiting_in(backlog: Backlog) -> WaitingTotal:
         count=sum(one.waiting for one in each),
         more=any(one.more for one in each),
         length=in_units(backlog.checked_at - oldest) if oldest else "",
-        late=any(True for _ in delays_in(backlog, [one.channel for one in each])),
+        late=any(not delay.failure for delay in delays_in(backlog, [one.channel for one in each])),
     )
 
 
 def delays_in(backlog: Backlog, channels: Iterable[Channel]) -> Iterable[ChannelBacklog]:
-    """The channels on which notifications are sent late at the moment."""
+    """The channels on which notifications are sent late at the moment, or fail."""
     wanted = set(channels)
     for one in backlog.channels:
         slow = one.waiting >= MANY and one.oldest_due_at and backlog.checked_at - one.oldest_due_at > USUAL
-        if one.channel in wanted and (one.cause or slow):
+        if one.channel in wanted and (one.cause or one.failure or slow):
             yield one
 
 

@@ -55,6 +55,8 @@ async def overview(
     total = sum(bar.total for bar in chart.bars)
     sums = [sum(bar.counts[place] for bar in chart.bars) for place in range(len(OUTCOMES))]
     alarming = is_alarming(sums[-1], failed_share(sums))
+    waiting = waiting_in(backlog) if backlog else None
+    due = sums[0] + sums[-1] + (waiting.count if waiting else 0)
     return context.render(
         "overview/overview.html",
         choices=CHOICES,
@@ -67,7 +69,8 @@ async def overview(
         alarming=alarming,
         calm=not (alarming or any(is_alarming(bar.counts[-1], bar.failed) for bar in chart.bars)),
         asked=any(sums[place] for place, one in enumerate(OUTCOMES) if one.tone in {"good", "bad"}),
-        waiting=waiting_in(backlog) if backlog else None,
+        sent=sums[0] / due if due else None,
+        waiting=waiting,
         chart=chart,
         days=[day_name(bar.since, context.zone) for bar in chart.bars],
         links=[_build_list_url(context, bar) for bar in chart.bars],

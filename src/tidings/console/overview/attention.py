@@ -4,23 +4,24 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Final
+from urllib.parse import urlencode
 
 from tidings.console.dead_letters.causes import DeadLetterCause, causes_of
 from tidings.console.dead_letters.words import cause_of
 from tidings.console.layout.measures import COMPLAINED
-from tidings.console.layout.words import in_words, is_written, listed, plural
+from tidings.console.layout.words import is_written, listed, plural
 from tidings.console.overview.spans import PERIODS
-from tidings.console.providers.rules import provider_mark
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.contracts.callbacks import ENDPOINT_SUBJECT, CallbackEndpoint, EndpointState
 from tidings.contracts.channels import MISSING_ADDRESS
 from tidings.contracts.codes import Reason
 from tidings.contracts.dead_letters import DeadLetterGroups
-from tidings.contracts.providers import BreakerState, ProviderStates
+from tidings.contracts.providers import ProviderStates
 from tidings.contracts.results import Results
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Severity
 from tidings.kit.postgres.connection_limit import SHORTAGE_SUBJECT
 
+OF_PROVIDER: Final = "A provider has a problem"
 _PAGES: Final = {Area.DNS: "/domains"}
 _HEADINGS: Final = {
     Area.SERVICES: "A service of Tidings has a problem",
@@ -30,7 +31,7 @@ _HEADINGS: Final = {
     Area.CACHE: "Redis has a problem",
     Area.CLOCKS: "The clock of a machine is wrong",
     Area.DNS: "An email domain has a problem",
-    Area.PROVIDERS: "A provider has a problem",
+    Area.PROVIDERS: OF_PROVIDER,
 }
 """Headings that everyone understands. The finding itself is below, for operators."""
 _ORDINARY: Final = {*MISSING_ADDRESS, Reason.RECIPIENT_REFUSED}
@@ -59,6 +60,10 @@ class AttentionItem:
     technical: str = ""
 
 
+UNCHECKED: Final = AttentionItem("A provider could not be checked")
+"""This is not listed, but keeps the page from saying that all is well."""
+
+
 def of_diagnosis(diagnosis: Diagnosis) -> Iterable[AttentionItem]:
     """The doctor's errors and warnings, each with its remedy."""
     for one in diagnosis.findings:
@@ -80,10 +85,12 @@ def of_diagnosis(diagnosis: Diagnosis) -> Iterable[AttentionItem]:
                 provider=one.subject if one.area is Area.PROVIDERS else None,
                 technical=text if is_technical else "",
             )
+        elif one.severity is Severity.UNKNOWN and one.area is Area.PROVIDERS:
+            yield UNCHECKED
 
 
 def in_order(items: Iterable[AttentionItem]) -> list[AttentionItem]:
-    """The urgent problems first. A paused provider is listed once, with the link to its state."""
+    """The urgent problems first. A provider is listed once, with the link to its state."""
     every = list(items)
     paused = {one.provider for one in every if one.provider and one.link}
     return sorted(
@@ -92,27 +99,29 @@ def in_order(items: Iterable[AttentionItem]) -> list[AttentionItem]:
 
 
 def of_providers(states: ProviderStates) -> Iterable[AttentionItem]:
-    """Providers that are not used at the moment."""
+    """Providers that have a problem, each with its last response."""
     for one in (provider for channel in states.channels for provider in channel.providers):
-        if one.state in {BreakerState.OPEN, BreakerState.PAUSED}:
+        if one.problem:
+            words = f"The {one.channel} provider {one.name} {one.problem}"
             yield AttentionItem(
-                f"{one.name} {provider_mark(one).does or 'is paused'}",
-                link="/providers",
-                detail=in_words(one.reason),
-                since=one.since,
-                bad=one.state is BreakerState.OPEN,
-                provider=one.name,
+                words, link="/providers", bad=one.is_urgent, provider=one.name, technical=one.detail or ""
             )
 
 
-def of_dead_letters(found: DeadLetterGroups, *, most: int) -> Iterable[AttentionItem]:
-    """The most common causes first. Missing addresses are one line, and not urgent. Bounces are left out."""
-    causes = causes_of(found.groups, {}, whole=not found.more)
+def of_dead_letters(
+    found: DeadLetterGroups, typed: Mapping[str, str], *, most: int
+) -> Iterable[AttentionItem]:
+    """The most common causes first. Missing addresses are one line, and not urgent. Bounces are left out.
+
+    `typed` is the filter that found them. The links have it too, so that they list what was counted.
+    """
+    causes = causes_of(found.groups, typed, whole=not found.more)
+    every = f"/dead-letters?{urlencode(typed)}"
     urgent = [one for one in causes if one.reason not in _ORDINARY]
     for one in urgent[:most]:
         yield AttentionItem(
             plural(one.count, "dead letter") + _templates_of(one),
-            link=f"/dead-letters?{one.query}" if one.query else "/dead-letters",
+            link=f"/dead-letters?{one.query}" if one.query else every,
             detail=_explain_cause(one),
             since=one.last_at,
             count=0 if found.more else one.count,
@@ -120,12 +129,10 @@ def of_dead_letters(found: DeadLetterGroups, *, most: int) -> Iterable[Attention
         )
     if count := sum(one.count for one in causes if one.reason in MISSING_ADDRESS):
         detail = "These users have no address or device for the channel"
-        yield AttentionItem(plural(count, "dead letter"), link="/dead-letters", detail=detail, bad=False)
+        yield AttentionItem(plural(count, "dead letter"), link=every, detail=detail, bad=False)
     if found.more or len(urgent) > most:
         others = 0 if found.more else sum(one.count for one in urgent[most:])
-        yield AttentionItem(
-            "Dead letters with other causes", link="/dead-letters", count=others, bad=bool(urgent)
-        )
+        yield AttentionItem("Dead letters with other causes", link=every, count=others, bad=bool(urgent))
 
 
 def _templates_of(cause: DeadLetterCause) -> str:

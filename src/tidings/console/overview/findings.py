@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from math import inf
 from time import monotonic
@@ -18,6 +18,7 @@ from tidings.console.overview import attention
 from tidings.console.overview.spans import PERIODS, span_of
 from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.statistics import Backlog
+from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import now
 
 LETTERS_OF: Final = timedelta(days=7)
@@ -44,10 +45,11 @@ async def _check_providers(context: RequestContext) -> Iterable[attention.Attent
 
 
 async def _dead_letters(context: RequestContext) -> Iterable[attention.AttentionItem]:
-    recent = DeadLetterFilter(since=now() - LETTERS_OF, replayed=False)
-    return attention.of_dead_letters(
-        await context.tidings.dead_letters.groups(recent, limit=GROUPS), most=MAX_CAUSES
+    since = (now() - LETTERS_OF).replace(second=0, microsecond=0)
+    found = await context.tidings.dead_letters.groups(
+        DeadLetterFilter(since=since, replayed=False), limit=GROUPS
     )
+    return attention.of_dead_letters(found, {"replayed": "no", "since": format_time(since)}, most=MAX_CAUSES)
 
 
 async def _check_endpoints(context: RequestContext) -> Iterable[attention.AttentionItem]:
@@ -114,11 +116,18 @@ class Findings:
         """The results so far, after a short wait."""
         sources = [source for source, scope in _CHECKS.items() if context.may(scope)]
         found = await asyncio.gather(*(self._wait_for_findings(context, source) for source in sources))
+        needs = [need for cached in found for need in cached.found or ()]
+        is_lacking = attention.UNCHECKED in needs or any(cached.lacking for cached in found)
         return AttentionList(
-            each=attention.in_order(need for cached in found for need in cached.found or ()),
+            each=attention.in_order(need for need in needs if need is not attention.UNCHECKED),
             looking=any(cached.is_older_than(GOOD_SECONDS) for cached in found),
-            whole=len(sources) == len(_CHECKS) and not any(cached.lacking for cached in found),
+            whole=len(sources) == len(_CHECKS) and not is_lacking,
         )
+
+    async def about_providers(self, context: RequestContext) -> AttentionList:
+        """The doctor's findings about providers that their health does not show."""
+        needs = await self.newest(context)
+        return replace(needs, each=[one for one in needs.each if one.words == attention.OF_PROVIDER])
 
     def alerts(self, context: RequestContext) -> dict[str, NavigationAlert]:
         """The pages with a problem for the navigation, as far as that is known.
@@ -139,7 +148,8 @@ class Findings:
     async def backlog(self, context: RequestContext) -> Backlog | None:
         """The waiting notifications. None without a recent response."""
         cached = await self._wait_for_findings(context, _fetch_backlog)
-        return None if cached.found is None or cached.is_older_than(GOOD_SECONDS) else cached.found[0]
+        is_current = not cached.lacking and not cached.is_older_than(GOOD_SECONDS)
+        return cached.found[0] if cached.found and is_current else None
 
     def _refresh_if_stale(
         self, context: RequestContext, source: FindingSource, seconds: float = FRESH_SECONDS

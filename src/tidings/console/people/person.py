@@ -23,12 +23,13 @@ from tidings.contracts.users import Category, Contact, User, is_sender_key
 
 @dataclass(frozen=True, slots=True)
 class Delay:
-    """Why notifications are sent late on some channels."""
+    """Why notifications are sent late on some channels, or why they fail (`failure`)."""
 
     channels: Sequence[Channel]
     cause: str | None
     oldest_due_at: datetime | None
     next_try_at: datetime | None
+    failure: str | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +62,11 @@ class KnownPerson:
     def delayed(self) -> list[Channel]:
         """The channels on which notifications are sent late."""
         return [channel for delay in self.delays for channel in delay.channels]
+
+    @property
+    def failing(self) -> list[Channel]:
+        """The channels on which a provider rejects every message."""
+        return [channel for delay in self.delays if delay.failure for channel in delay.channels]
 
     @property
     def has_destinations_tab(self) -> bool:
@@ -121,7 +127,7 @@ def _by_cause(found: Iterable[ChannelBacklog]) -> list[Delay]:
         key = (one.cause, one.next_try_at) if one.cause else one.channel
         known = delays.get(key)
         channels = (*known.channels, one.channel) if known else (one.channel,)
-        delays[key] = Delay(channels, one.cause, one.oldest_due_at, one.next_try_at)
+        delays[key] = Delay(channels, one.cause, one.oldest_due_at, one.next_try_at, one.failure)
     return [*delays.values()]
 
 

@@ -109,6 +109,11 @@ class Breaker:
         """A readable explanation of why the breaker is not closed."""
         return self._cooldown.detail if self._cooldown else ""
 
+    @property
+    def is_recovering(self) -> bool:
+        """Whether a call has succeeded since the pause, but the breaker has not closed yet."""
+        return self._cooldown is not None and self._probe_slots > 1
+
     def age(self) -> float:
         """Seconds since the breaker closed or opened."""
         return self._clock() - self._since

@@ -396,6 +396,7 @@ class FailoverRouter[Content, Target]:
         bulkhead = self._bulkhead_of(route)
         response = None
         bulkhead.record_call_start()
+        route.calls.begin_call()
         call = route.scope.begin_call(routed.outbound.message.user_id, route.sender)
         try:
             response, in_batch = await self._send_request(route, routed, permit, in_batch=in_batch)
@@ -411,6 +412,7 @@ class FailoverRouter[Content, Target]:
         finally:
             permit.end(response if _counts_for_breaker(response, routed.claim) else None)
             bulkhead.record_call_end()
+            route.calls.end_call()
             if isinstance(response, Refused) and response.elsewhere and not response.of_batch:
                 routed.passed_on.append((route, call, response))
             else:

@@ -7,9 +7,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
 from math import inf
-from typing import Any
 
-from prometheus_client import Gauge
 from redis.asyncio import Redis
 
 from tidings.contracts.allowances import RANKED
@@ -18,9 +16,9 @@ from tidings.contracts.providers import BreakerState
 from tidings.delivery.channel import Provider
 from tidings.delivery.outcome import Held, ProviderResponse, Refused
 from tidings.delivery.providers_file import Providers
-from tidings.delivery.routing.breaker import LONGEST_PAUSE, Breaker, CallPermit, is_provider_throttle
+from tidings.delivery.routing.breaker import LONGEST_PAUSE, CallPermit, is_provider_throttle
 from tidings.delivery.routing.budget import MAX_BUDGET_WAIT, Budget
-from tidings.delivery.routing.calls import MANY_REJECTED, CallLog
+from tidings.delivery.routing.calls import CallLog
 from tidings.delivery.routing.pings import CachedPing
 from tidings.delivery.routing.scope import RejectionScope
 from tidings.delivery.routing.throttle_queue import MAX_QUEUE_WAIT, ThrottleQueue
@@ -33,15 +31,6 @@ LONGEST_CREDENTIAL_HOLD = 60.0
 """A restart with the right password ends a pause, but cannot bring parked messages back sooner."""
 DETAIL_CHARS = 300
 AT_RATE_LIMIT = "it already gets as many messages as its rate limit allows"
-
-STATE = Gauge(
-    "tidings_provider_state", "1 for the state that a provider is in", ["channel", "provider", "state"]
-)
-CREDENTIAL_REFUSED = Gauge(
-    "tidings_provider_credential_refused",
-    "1 while a provider refuses our credentials or a sender: page an operator",
-    ["channel", "provider"],
-)
 
 
 @dataclass(eq=False, repr=False)
@@ -245,8 +234,6 @@ class Routes[Content, Target]:
             for priority in RANKED
         }
         self._pings = {one.name: CachedPing(one.ping) for one in providers}
-        for route in self.by_name.values():
-            _register_gauges(channel, route)
 
     def _create_route(
         self, channel: Channel, provider: Provider[Content, Target], file: Providers, redis: Redis
@@ -256,7 +243,7 @@ class Routes[Content, Target]:
         queue = ThrottleQueue(scope.breaker)
         lanes = _lanes_of(name, file)
         budget = Budget(redis, channel, name, file.configs[name], lanes, pace_batch=queue.pace_batch)
-        return Route(provider, scope, budget, CallLog(), queue)
+        return Route(provider, scope, budget, CallLog(changed=self.wakeup.wake), queue)
 
     def capacity(self, priority: Priority) -> float:
         """How many messages of a priority may be in progress at the same time, over all providers."""
@@ -314,32 +301,3 @@ def _lanes_of(name: str, file: Providers) -> set[Priority]:
     return {
         priority for priority, steps in file.lanes.items() for step in steps for one, _ in step if one == name
     }
-
-
-def _register_gauges(channel: Channel, route: Route[Any, Any]) -> None:
-    """Register the Prometheus gauges for a provider's circuit breaker and rejected credentials.
-
-    They read the breaker at each scrape, because a pause also ends without an event.
-    """
-    name = route.provider.name
-    breaker = route.breaker
-    for state in BreakerState:
-        STATE.labels(channel, name, state).set_function(partial(_state_gauge_value, breaker, state))
-    CREDENTIAL_REFUSED.labels(channel, name).set_function(lambda: float(_needs_operator(route)))
-
-
-def _needs_operator(route: Route[Any, Any]) -> bool:
-    """Whether messages wait for a key, a sender or a permission to be corrected."""
-    if (
-        route.breaker.reason is Reason.CREDENTIAL_REFUSED
-        or route.senders.paused()
-        or route.scope.needs_operator
-    ):
-        return True
-    # Retries count here, because a quiet installation may never have the five users that start a pause.
-    return route.calls.lacks_permission and route.calls.rejected >= MANY_REJECTED
-
-
-def _state_gauge_value(breaker: Breaker, state: BreakerState) -> float:
-    """1 if the breaker is in this state, and otherwise 0."""
-    return float(breaker.state is state)

@@ -23,6 +23,7 @@ log = structlog.get_logger(__name__)
 class _Refusals:
     """The rejections of one sender since its last success. `pause` is in seconds; 0 if there is none."""
 
+    since: float
     detail: str = ""
     count: int = 0
     pause: float = 0.0
@@ -61,6 +62,11 @@ class RejectedSenders:
         """A readable explanation of why the sender is paused."""
         found = self._find_refusals(sender)
         return f"it rejects the sender {sender}: {found.detail}" if found else ""
+
+    def age(self, sender: str) -> float:
+        """Seconds since the first of the sender's rejections."""
+        found = self._find_refusals(sender)
+        return self._clock() - found.since if found else 0.0
 
     def seconds_until_ready(self, sender: str) -> float:
         """Seconds until a message from this sender may be tried; 0 if it may be tried now."""
@@ -105,7 +111,7 @@ class RejectedSenders:
 
     def _record_refusal(self, sender: str, refused: Refused) -> None:
         """Count a rejection, and start or double the sender's pause if there were enough."""
-        found = self._by_sender.setdefault(sender, _Refusals())
+        found = self._by_sender.setdefault(sender, _Refusals(self._clock()))
         found.count += 1
         found.detail = refused.detail
         # Messages that were sent before the pause do not make it longer.

@@ -226,7 +226,7 @@ async def test_queued_notification_names_the_provider_that_is_down(
     explanation = await explained(caller, waiting, lambda now: now["status"] == "queued" and now["reason"])
     assert (explanation["status"], explanation["reason"]) == ("queued", "provider_unavailable")
     assert re.match(
-        r"It is waiting because the email provider smtp (has been down since|is recovering)",
+        r"It is waiting because the email provider smtp has been down since",
         explanation["summary"],
     )
     assert explanation["waits_for"] == "the email provider smtp"

@@ -8,11 +8,12 @@ import msgspec
 
 from tidings.contracts.allowances import RANKED
 from tidings.contracts.codes import Priority, Reason
-from tidings.contracts.providers import BreakerState, LanePlace, ProviderRefusal
+from tidings.contracts.providers import BreakerState, LanePlace, ProviderHealth, ProviderRefusal
 from tidings.contracts.worker_reports import HeldMessages
+from tidings.delivery.health.conditions import judge_provider
 from tidings.delivery.providers_file import Lane, Providers
 from tidings.delivery.routing.calls import CallCounts
-from tidings.delivery.routing.routes import Route, Routes, rejected_senders
+from tidings.delivery.routing.routes import Route, Routes
 from tidings.kit.ids import now
 from tidings.kit.telemetry.logs import mask_address
 
@@ -25,6 +26,7 @@ class ProviderReport(msgspec.Struct, frozen=True, kw_only=True):
     name: str
     kind: str
     address: str | None = None
+    health: ProviderHealth = ProviderHealth.IDLE
     state: BreakerState
     reason: Reason | None = None
     detail: str | None = None
@@ -52,40 +54,31 @@ class WorkerReport(HeldMessages, frozen=True, kw_only=True):
     providers: list[ProviderReport]
 
 
-def build_worker_report(worker: str, routes: Routes[Any, Any], file: Providers) -> WorkerReport:
-    return WorkerReport(
-        worker=worker, providers=[_build_provider_report(route, file) for route in routes.by_name.values()]
-    )
+def build_worker_report(
+    worker: str, routes: Routes[Any, Any], file: Providers, *, has_ledger: bool = True
+) -> WorkerReport:
+    providers = [_build_provider_report(one, file, has_ledger=has_ledger) for one in routes.by_name.values()]
+    return WorkerReport(worker=worker, providers=providers)
 
 
-def _build_provider_report(route: Route[Any, Any], file: Providers) -> ProviderReport:
+def _build_provider_report(route: Route[Any, Any], file: Providers, *, has_ledger: bool) -> ProviderReport:
     name = route.provider.name
-    wait = route.seconds_until_ready()
-    at = now()
     config = file.configs[name]
-    is_paused = wait > 0 or route.breaker.state is not BreakerState.CLOSED
-    rejected = next(iter(rejected_senders(route)), None)
-    if rejected is not None and not is_paused:
-        route = rejected
-        is_paused = True
-        wait = rejected.seconds_until_ready()
+    condition = judge_provider(route, has_ledger=has_ledger)
+    at = now()
+    paused = condition.paused
+    wait = paused.seconds_until_ready() if paused else 0.0
     lanes = lane_positions(name, file.lanes)
-    if not is_paused and (held := route.first_waiting_lane()).seconds_until_ready():
-        route = held
-        is_paused = True
-        wait = held.seconds_until_ready()
-    if not is_paused and route.scope.alert:
-        route = route.for_lane(Priority.BULK)
-        is_paused = True
-    higher = RANKED[: RANKED.index(route.priority)]
+    higher = RANKED[: RANKED.index(paused.priority)] if paused else ()
     return ProviderReport(
         name=name,
         kind=str(config.__struct_config__.tag),
         address=config.address,
+        health=condition.health,
         state=route.breaker.state,
-        reason=route.reason if is_paused else None,
-        detail=mask_address(route.detail)[:DETAIL_CHARS] if is_paused else None,
-        since=at - timedelta(seconds=route.breaker.age()),
+        reason=condition.reason,
+        detail=mask_address(condition.detail)[:DETAIL_CHARS] or None,
+        since=at - timedelta(seconds=condition.age),
         until=at + timedelta(seconds=wait) if wait else None,
         reserved_for=[one.lane for one in lanes if one.lane in higher],
         lanes=lanes,

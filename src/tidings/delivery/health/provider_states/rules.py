@@ -3,59 +3,60 @@
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from tidings.contracts.codes import Channel, Reason
-from tidings.contracts.providers import BreakerState, BudgetLeft, ProviderState, RecentCalls
+from tidings.contracts.codes import Channel
+from tidings.contracts.providers import BreakerState, BudgetLeft, ProviderHealth, ProviderState, RecentCalls
 from tidings.delivery.health.provider_states.reports import ProviderReport, WorkerReport
 from tidings.delivery.routing.calls import RECENT_SECONDS, CallCounts, latency_percentile, sum_counts
-from tidings.delivery.routing.scope import DEFERS_MANY, REJECTS_MANY
+from tidings.delivery.routing.scope import DEFERS_MANY
 from tidings.kit.mail.setup_steps import find_setup_steps
 
-_WORST_FIRST: Final = (
-    Reason.CREDENTIAL_REFUSED,
-    Reason.PROVIDER_UNAVAILABLE,
-    Reason.PROVIDER_THROTTLED,
-    Reason.BUDGET_SPENT,
-)
 _REMEDIES: Final = {
-    Reason.CREDENTIAL_REFUSED: (
+    ProviderHealth.CREDENTIALS_REJECTED: (
         "Correct its credentials in the settings or the providers file, and restart the {channel} service. "
         "If it rejects an IP address, allow this machine's address there"
     ),
-    Reason.PROVIDER_UNAVAILABLE: (
+    ProviderHealth.DOWN: (
         "See whether it has an outage, and whether this machine may connect to it. It is tried again soon"
     ),
-    Reason.PROVIDER_THROTTLED: (
+    ProviderHealth.MESSAGES_REJECTED: (
+        "Do what its response asks for. A relay often needs a login, or permission for this machine's "
+        "address or your sender. Then replay the dead letters"
+    ),
+    ProviderHealth.SENDER_REJECTED: (
+        "Verify the sender's address or domain there. Tidings tries it again every ten minutes at the latest"
+    ),
+    ProviderHealth.RECIPIENTS_REJECTED: (
+        "Do what its response asks for. The account may be in a sandbox or lack a permission, and a "
+        "relay may need a login. Waiting notifications are retried automatically"
+    ),
+    ProviderHealth.THROTTLED: (
         "Wait: it is used again automatically. If it often asks for a pause, set `per_second` or `per_day` "
         "in the providers file to what its plan allows"
     ),
-    Reason.BUDGET_SPENT: (
+    ProviderHealth.BUDGET_SPENT: (
         "Wait until there is a new one, or raise it in the providers file if the provider's plan allows more"
     ),
+    ProviderHealth.FAILING: "Read its response, and see whether it has an outage. Failed calls are retried",
 }
-PERMISSION_REMEDY: Final = (
-    "Do what its response asks for. The account may be in a sandbox or lack a permission, and a "
-    "relay may need a login. Waiting notifications are retried automatically"
-)
 _INSECURE: Final = ("cannot be trusted", "does not offer STARTTLS")
 """A mail server without a secure connection counts as rejecting the credentials, which it never received."""
 
 
-def remedy_for(reason: Reason | None, response: str, channel: str | None = None) -> str | None:
-    """The advice for a paused provider, with the placeholder `{channel}`."""
-    if reason and (steps := find_setup_steps(response)):
+def remedy_for(health: ProviderHealth, response: str, channel: str) -> str:
+    """The advice for a provider with this health and last response; empty if it has no problem."""
+    if steps := find_setup_steps(response):
         return steps
     if response.startswith(DEFERS_MANY):
         return "Exempt Tidings from greylisting at the mail server, or set `per_second` to its rate limit"
-    if response.startswith(REJECTS_MANY):
-        return PERMISSION_REMEDY
-    if reason is Reason.CREDENTIAL_REFUSED and any(words in response for words in _INSECURE):
+    remedy = _REMEDIES.get(health, "").format(channel=channel)
+    if health is ProviderHealth.CREDENTIALS_REJECTED and any(words in response for words in _INSECURE):
         return (
             "Correct the server's certificate, or `host`, `tls` and `ca_file` of the provider. Then "
-            "restart the {channel} service"
+            f"restart the {channel} service"
         )
-    if reason is Reason.CREDENTIAL_REFUSED and channel == Channel.EMAIL:
-        return f"{_REMEDIES[reason]}. If it rejects the sender, verify the sender's address or domain there"
-    return _REMEDIES.get(reason) if reason else None
+    if health is ProviderHealth.CREDENTIALS_REJECTED and channel == Channel.EMAIL:
+        return f"{remedy}. If it rejects the sender, verify the sender's address or domain there"
+    return remedy
 
 
 def merge_reports(
@@ -82,17 +83,17 @@ def _merge_provider_reports(
     worst = min(reports, key=_severity_rank)
     alike = [one for one in reports if _severity_rank(one) == _severity_rank(worst)]
     refusals = [one.last_refusal for one in reports if one.last_refusal]
-    remedy = remedy_for(worst.reason, worst.detail or "", channel)
     return ProviderState(
         channel=channel,
         name=worst.name,
         kind=worst.kind,
         address=worst.address,
+        health=worst.health,
         state=worst.state,
         reason=worst.reason,
         detail=worst.detail,
-        remedy=remedy and remedy.format(channel=channel),
-        since=min(one.since for one in alike),
+        remedy=remedy_for(worst.health, worst.detail or "", channel) or None,
+        since=min(one.since for one in reports if one.health is worst.health),
         until=max((one.until for one in alike if one.until), default=None),
         workers=len(reports),
         resting=sorted(worker for worker, one in by_worker.items() if one.is_paused),
@@ -108,11 +109,9 @@ def _merge_provider_reports(
 def _severity_rank(report: ProviderReport) -> tuple[int, bool, int]:
     """The sort key that puts the worst of the workers' reports on a provider first.
 
-    Reports are ranked by the reason for pausing the provider. For equal reasons, an open circuit breaker
-    comes before a half-open one.
+    With equal health, an open circuit breaker comes before a half-open one.
     """
-    reason = _WORST_FIRST.index(report.reason) if report.reason in _WORST_FIRST else len(_WORST_FIRST)
-    return reason, report.state is BreakerState.HALF_OPEN, len(report.reserved_for)
+    return report.health.rank, report.state is BreakerState.HALF_OPEN, len(report.reserved_for)
 
 
 def _summarise_calls(counts: CallCounts, total_calls: int) -> RecentCalls:

@@ -16,6 +16,7 @@ from redis.asyncio import Redis
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.providers import BudgetLeft, ChannelStates
 from tidings.contracts.worker_reports import REPORT_KEPT_SECONDS, worker_reports_key
+from tidings.delivery.health.provider_states.gauges import register_gauges
 from tidings.delivery.health.provider_states.reports import WorkerReport, build_worker_report
 from tidings.delivery.health.provider_states.rules import merge_reports
 from tidings.delivery.providers_file import Providers
@@ -50,6 +51,8 @@ class ChannelProviders:
         self._failed = False
         self._consumers: Mapping[Priority, Consumer] = {}
         self._consuming_since = inf
+        for route in routes.by_name.values():
+            register_gauges(channel, route)
 
     def report_consumers(self, consumers: Mapping[Priority, Consumer]) -> None:
         """Also report which messages these consumers hold, so that gateways do not requeue them."""
@@ -58,13 +61,13 @@ class ChannelProviders:
 
     async def read(self) -> ChannelStates:
         """Read the providers' health, merged over all workers; without Redis, from this worker only."""
-        own = build_worker_report(self._worker, self._routes, self._file)
         try:
             others = [one for one in await self._exchange.read() if one.worker != self._worker]
             gap = None
         except UNREACHABLE:
             others = []
             gap = WITHOUT_REDIS
+        own = build_worker_report(self._worker, self._routes, self._file, has_ledger=gap is None)
         reports = [own, *others]
         budgets = {} if gap else await self._read_budgets()
         return ChannelStates(

@@ -66,6 +66,9 @@ async def _find_waiting_conditions(
     if found.status in IN_TABLE and (outage := await outage_finder.broker()):
         return WaitingConditions(outage)
     channel = await outage_finder.channel(found.channel, found.priority)
-    if channel.outage is not None or found.status not in {*IN_TABLE, Status.QUEUED}:
-        return WaitingConditions(channel.outage)
+    outage = channel.outage
+    if outage is not None and (not outage.is_partial or found.reason is outage.reason):
+        return WaitingConditions(outage)
+    if found.status not in {*IN_TABLE, Status.QUEUED}:
+        return WaitingConditions()
     return WaitingConditions(ahead=await explanation_store.count_ahead(found), per_second=channel.per_second)

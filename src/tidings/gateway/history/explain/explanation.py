@@ -32,7 +32,7 @@ def explanation(
         settled=found.settled,
         reason=outage.reason if outage else found.reason,
         summary=summary(found, waits),
-        advice=advice(found, outage.reason if outage else None),
+        advice=(outage and outage.remedy) or advice(found, outage.reason if outage else None),
         waits_for=waits.what if waits else None,
         until=waits.until if waits else None,
         dead_letter_id=facts.dead_letter_id,

@@ -1,36 +1,34 @@
 """Why notifications are not sent: the broker, a channel's service or all its providers are down."""
 
 import asyncio
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Final
 
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Priority, Reason
-from tidings.contracts.providers import BreakerState, ChannelStates, ProviderState
+from tidings.contracts.providers import ChannelStates, ProviderHealth, ProviderState
 from tidings.gateway.history.providers.client import ProviderReader
 from tidings.kit.broker.port import Broker, BrokerUnavailable
-from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import now
 
 PING_SECONDS: Final = 1.0
 
-_STATES: Final[Mapping[Reason, str]] = {
-    Reason.CREDENTIAL_REFUSED: "has rejected our credentials since {since}",
-    Reason.PROVIDER_UNAVAILABLE: "has been down since {since}",
-    Reason.PROVIDER_THROTTLED: "asked for a pause at {since}",
-    Reason.BUDGET_SPENT: "has used up its budget",
-}
-
 
 @dataclass(frozen=True, slots=True)
 class Outage:
-    """The outage that holds up a notification, with its reason and the latest time of the next try."""
+    """The outage that holds up a notification, with its reason and the latest time of the next try.
+
+    `remedy` replaces the advice for `reason`. `is_partial`: it only affects some senders or devices.
+    """
 
     subject: str
     cause: str
     reason: Reason
     until: datetime | None = None
+    remedy: str | None = None
+    is_partial: bool = False
 
 
 _BROKER: Final = Outage(
@@ -42,12 +40,14 @@ _BROKER: Final = Outage(
 class ChannelCondition:
     """A channel's current `outage` for one priority, if any, and its providers' throughput `per_second`.
 
-    `known`: the gateway has the address of the channel's service.
+    `known`: the gateway has the address of the channel's service. `failure` says why notifications fail
+    instead of waiting.
     """
 
     outage: Outage | None = None
     per_second: float = 0.0
     known: bool = True
+    failure: str | None = None
 
 
 class OutageFinder:
@@ -69,42 +69,48 @@ class OutageFinder:
     async def channel(self, channel: Channel, priority: Priority) -> ChannelCondition:
         """Fetch a channel's current outage, if any, and its throughput from the channel's service."""
         states = await self._providers.of_channel(channel)
-        recent = [one.recent for one in states.providers] if states else []
+        if states is None:
+            return ChannelCondition(known=False)
+        recent = [one.recent for one in states.providers]
         speed = sum((one.calls - one.failures) / one.seconds for one in recent if one.seconds)
-        return ChannelCondition(outage_of(states, priority), speed, known=states is not None)
+        providers = _providers_for_priority(states.providers, priority)
+        rejecting = [one for one in providers if one.health is ProviderHealth.MESSAGES_REJECTED]
+        return ChannelCondition(
+            outage_of(states, priority), speed, failure=_describe_problems(rejecting) or None
+        )
 
 
-def outage_of(states: ChannelStates | None, priority: Priority) -> Outage | None:
-    """The outage that holds up a channel's queue for a priority; None while a provider is in use."""
-    if states is None:
-        return None
+def outage_of(states: ChannelStates, priority: Priority) -> Outage | None:
+    """The outage that holds up notifications of a priority; None if another provider takes them all."""
     if states.workers == 0:
         subject = f"the {states.channel} service"
         outage = Outage(subject, f"{subject} is not responding", Reason.SERVICE_UNAVAILABLE)
         return outage if states.gap else None
     providers = _providers_for_priority(states.providers, priority)
-    reasons = [one.reason for one in providers if one.reason and priority not in one.reserved_for]
-    if not providers or len(reasons) < len(providers):
+    blocked = [one for one in providers if one.reason and priority not in one.reserved_for]
+    has_others = len(blocked) < len(providers)
+    if has_others:  # they take over, unless a device or a destination needs its own provider
+        is_replaced = CHANNELS[states.channel].single_kind
+        blocked = [one for one in blocked if not is_replaced and (one.until or one.recent.calls)]
+    if not blocked:
         return None
-    until = [one.until for one in providers if one.until and one.until > now()]
-    names = " or ".join(one.name for one in providers)
+    until = [one.until for one in blocked if one.until and one.until > now()]
+    names = " or ".join(one.name for one in blocked)
+    of_sender = next((one for one in blocked if one.health is ProviderHealth.SENDER_REJECTED), None)
     return Outage(
-        subject=f"the {states.channel} provider{'s' if len(providers) > 1 else ''} {names}",
-        cause=" and ".join(_describe_provider_outage(one) for one in providers),
-        reason=reasons[0],
+        subject=f"the {states.channel} provider{'s' if len(blocked) > 1 else ''} {names}",
+        cause=_describe_problems(blocked),
+        reason=blocked[0].reason or Reason.PROVIDER_UNAVAILABLE,
         until=min(until, default=None),
+        remedy=f"{of_sender.remedy}." if of_sender else None,
+        is_partial=has_others or of_sender is not None,
     )
 
 
-def _providers_for_priority(providers: Iterable[ProviderState], priority: Priority) -> list[ProviderState]:
+def _providers_for_priority(providers: Sequence[ProviderState], priority: Priority) -> list[ProviderState]:
     """The providers that are configured to send this priority, or all providers if none is."""
-    every = list(providers)
-    return [one for one in every if any(entry.lane == priority for entry in one.lanes)] or every
+    return [one for one in providers if any(entry.lane == priority for entry in one.lanes)] or [*providers]
 
 
-def _describe_provider_outage(provider: ProviderState) -> str:
-    name = f"the {provider.channel} provider {provider.name}"
-    if provider.state is BreakerState.HALF_OPEN and provider.until is None:
-        return f"{name} is recovering from an outage"
-    state = _STATES.get(provider.reason) if provider.reason else None
-    return f"{name} {(state or 'is paused').format(since=format_time(provider.since))}"
+def _describe_problems(providers: Iterable[ProviderState]) -> str:
+    return " and ".join(f"the {one.channel} provider {one.name} {one.problem}" for one in providers)

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.statistics import Backlog, ChannelBacklog
-from tidings.gateway.history.explain.outages import Outage, OutageFinder
+from tidings.gateway.history.explain.outages import ChannelCondition, Outage, OutageFinder
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
@@ -68,7 +68,7 @@ async def read_backlog(
     return Backlog(
         checked_at=now(),
         channels=[
-            _backlog_with_outage(channel, found.get(channel), broker or condition.outage)
+            _backlog_with_outage(channel, found.get(channel), broker, condition)
             for channel, condition in zip(Channel, conditions, strict=True)
             if condition.known or not channel.is_optional
         ],
@@ -76,10 +76,13 @@ async def read_backlog(
 
 
 def _backlog_with_outage(
-    channel: Channel, counted: ChannelBacklog | None, outage: Outage | None
+    channel: Channel, counted: ChannelBacklog | None, broker: Outage | None, condition: ChannelCondition
 ) -> ChannelBacklog:
     backlog = counted or ChannelBacklog(channel=channel, waiting=0)
-    return replace(backlog, cause=outage.cause, next_try_at=outage.until) if outage else backlog
+    outage = broker or condition.outage
+    if outage and (backlog.waiting or not outage.is_partial):
+        return replace(backlog, cause=outage.cause, next_try_at=outage.until)
+    return replace(backlog, failure=condition.failure)
 
 
 _REASONS: Final = ",".join(reason for reason in Reason if reason is not Reason.QUIET_HOURS)

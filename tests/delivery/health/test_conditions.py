@@ -1,0 +1,117 @@
+"""A provider's health follows from its responses, also if too few messages are sent to start a pause."""
+
+from dataclasses import replace
+
+import pytest
+
+from delivery.handler import open_handler
+from tidings.contracts.codes import ErrorOwner
+from tidings.contracts.providers import ProviderHealth
+from tidings.delivery.health.conditions import SILENT_SECONDS, judge_provider
+from tidings.delivery.outcome import Evidence, ProviderAccepted, Refused
+from tidings.delivery.routing.calls import (
+    MANY_REJECTED,
+    RECENT_SECONDS,
+    STEADY_SECONDS,
+    UNSTEADY_STREAKS,
+    CallLog,
+)
+from tidings.kit.ids import now
+
+ACCEPTED = ProviderAccepted(provider="smtp", at=now())
+OUTAGE = Refused("smtp", ErrorOwner.OUTAGE, "Connection refused")
+BOUNCE = Refused("smtp", ErrorOwner.RECIPIENT, "550 No such user", evidence=Evidence.UNCLEAR)
+
+
+class Calls:
+    """The calls to a provider, at the time in `clock`."""
+
+    def __init__(self, route):
+        self.clock = 0.0
+        self.log = CallLog(lambda: self.clock)
+        self.route = replace(route, calls=self.log)
+
+    def add(self, *responses):
+        """Add responses, ten seconds apart."""
+        for response in responses:
+            self.clock += 10
+            self.log.add(response, 0)
+
+    @property
+    def condition(self):
+        """The provider's condition now."""
+        return judge_provider(self.route)
+
+
+@pytest.fixture
+async def calls(settings):
+    """A provider that has not been used."""
+    async with open_handler(settings) as handler:
+        yield Calls(handler.runtime.routes.by_name["smtp"])
+
+
+async def test_only_a_recent_acceptance_proves_health(calls):
+    """A provider is idle before its first accepted message, and five minutes after its last."""
+    calls.add(BOUNCE)
+    assert calls.condition.health is ProviderHealth.IDLE
+    calls.add(ACCEPTED)
+    assert calls.condition.health is ProviderHealth.HEALTHY
+    calls.clock += RECENT_SECONDS
+    assert calls.condition.health is ProviderHealth.IDLE
+
+
+@pytest.mark.parametrize(
+    ("refused", "health"),
+    [
+        (OUTAGE, ProviderHealth.FAILING),
+        (BOUNCE, ProviderHealth.MESSAGES_REJECTED),
+        (Refused("smtp", ErrorOwner.CONTENT, "554 Spam"), ProviderHealth.MESSAGES_REJECTED),
+        (
+            Refused("smtp", ErrorOwner.CREDENTIAL, "554", evidence=Evidence.SENDER),
+            ProviderHealth.SENDER_REJECTED,
+        ),
+    ],
+)
+async def test_problem_starts_with_its_first_rejection(calls, refused, health):
+    """Rejections in a row are a problem since the first of them, and until a message is accepted."""
+    calls.add(ACCEPTED, *[refused] * MANY_REJECTED)
+    found = calls.condition
+    assert (found.health, found.age, found.detail) == (health, 10 * (MANY_REJECTED - 1), refused.detail)
+    assert calls.log.last_refusal.detail == refused.detail
+    assert calls.log.counts().failures > 0
+    calls.add(ACCEPTED)
+    assert calls.condition.health is ProviderHealth.HEALTHY
+
+
+@pytest.mark.parametrize("responses", [[OUTAGE] * MANY_REJECTED + [BOUNCE], [replace(BOUNCE, dead=True)] * 9])
+async def test_wrong_addresses_are_not_a_problem(calls, responses):
+    """Neither a bounce after an outage nor the old devices of a user mean that every message is rejected."""
+    calls.add(ACCEPTED, *responses)
+    assert calls.condition.health is ProviderHealth.HEALTHY
+
+
+async def test_repeated_failures_are_a_problem(calls):
+    """A provider whose calls fail again and again is failing, until they have stopped for a minute."""
+    calls.add(*[OUTAGE, ACCEPTED] * UNSTEADY_STREAKS)
+    assert (calls.condition.health, calls.condition.age) == (ProviderHealth.FAILING, calls.clock - 10)
+    calls.clock += STEADY_SECONDS
+    assert calls.condition.health is ProviderHealth.HEALTHY
+
+
+async def test_silent_provider_is_down(calls):
+    """A call without a response shows an outage before its time limit, unless it may wait for Redis."""
+    calls.add(ACCEPTED)
+    calls.log.begin_call()
+    calls.clock += SILENT_SECONDS
+    assert (calls.condition.health, calls.condition.age) == (ProviderHealth.DOWN, SILENT_SECONDS)
+    assert judge_provider(calls.route, has_ledger=False).health is ProviderHealth.HEALTHY
+
+
+async def test_failed_login_is_a_problem(calls):
+    """The doctor's failed login continues an outage, and counts until a message is accepted."""
+    calls.add(OUTAGE)
+    calls.clock += 20
+    calls.log.add_login(OUTAGE)
+    assert (calls.condition.health, calls.condition.age) == (ProviderHealth.DOWN, 20)
+    calls.add(ACCEPTED)
+    assert calls.condition.health is ProviderHealth.HEALTHY
