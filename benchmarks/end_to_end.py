@@ -12,6 +12,7 @@ import msgspec
 from engines import Cpu, Engines
 from http_load import Job, run_job
 from sink import Sink
+from welcome_email import TEMPLATE_ID, variables_for
 
 CALLERS = 32
 """At each address."""
@@ -19,7 +20,6 @@ PEOPLE = 1_000
 """How many users get all notifications in turn, if requests name them by Tidings' ids."""
 CUSTOMERS = 30_000
 """How many users a system has if requests name them by their own ids."""
-TEMPLATE_ID = "welcome-again"
 MAX_SECONDS = 150.0
 
 _NUMBERS = count(step=10_000_000)
@@ -121,7 +121,7 @@ def _jobs(system: System, notifications: int, recipients: Sequence[Mapping[str, 
             "channel": "email",
             **recipient,
             "template_id": TEMPLATE_ID,
-            "variables": {"name": "Ada @N@", "link": "https://example.com/start"},
+            "variables": variables_for("@N@"),
         }
         for recipient in recipients
     ]

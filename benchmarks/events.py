@@ -21,12 +21,13 @@ from uuid import uuid4
 import aiohttp
 import asyncpg
 import uvloop
-from end_to_end import PEOPLE, TEMPLATE_ID, cpu_for_each, until_recorded
+from end_to_end import PEOPLE, cpu_for_each, until_recorded
 from engines import Cpu, Engines, running_engines
 from gateway_rows import fill
 from sink import Sink, running_sink
 from tables import print_head, print_row
 from tidings_running import RunningTidings, Tidings
+from welcome_email import TEMPLATE_ID, variables_for
 
 from support.commands import folder_for_homes
 from support.polling import eventually
@@ -37,7 +38,7 @@ FOLLOWERS, REQUESTS, EVENTS_IN_DIGEST, ROUNDS = 100, 20, 5, 8
 MAX_SECONDS = 30.0
 NOISE = 1.15
 """Two measurements of the same work can differ by this factor. Accepting an event gets no such margin."""
-EMAIL = {"channel": "email", "template_id": TEMPLATE_ID, "variables": {"name": "Ada", "link": "/start"}}
+EMAIL = {"channel": "email", "template_id": TEMPLATE_ID, "variables": variables_for()}
 TEXTS = {"comment": "{{ text }}", "comments": "{% for one in events %}{{ one.variables.text }}{% endfor %}"}
 MAKE_DUE = """
 update gateway.notifications set send_at = now(), dispatch_at = now()

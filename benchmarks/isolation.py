@@ -18,11 +18,11 @@ from uuid import uuid4
 
 import aiohttp
 import uvloop
-from end_to_end import TEMPLATE_ID
 from engines import Engines, running_engines
 from sink import Sink, running_sink
 from tables import print_head, print_row
 from tidings_running import Tidings
+from welcome_email import TEMPLATE_ID, variables_for
 
 from support.commands import folder_for_homes
 from support.polling import eventually
@@ -33,7 +33,7 @@ GOALS = {"critical": 1.0, "normal": 5.0}
 EVERY = 0.2
 BATCH = 1_000
 LONGEST_JOB = 300
-EMAIL = {"template_id": TEMPLATE_ID, "variables": {"name": "Ada", "link": "https://example.com/start"}}
+EMAIL = {"template_id": TEMPLATE_ID, "variables": variables_for()}
 
 Json = dict[str, Any]
 

@@ -15,11 +15,11 @@ from uuid import UUID, uuid4
 
 import uvloop
 from broadcast_cases import CASES, prepare, settings_of
-from end_to_end import TEMPLATE_ID
 from engines import Engines, running_engines
 from sink import Sink, running_sink
 from tables import print_head, print_row
 from tidings_running import Tidings
+from welcome_email import TEMPLATE_ID, variables_for
 
 from support.commands import folder_for_homes
 from support.polling import eventually
@@ -92,7 +92,7 @@ async def _send(
             channel=Channel.EMAIL,
             user_id=person,
             template_id=TEMPLATE_ID,
-            variables={"name": "Ada", "link": "https://example.com/start"},
+            variables=variables_for(person),
             priority=priority,
         )
         return datetime.now(UTC), (await client.notifications.send(notification)).id

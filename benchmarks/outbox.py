@@ -22,11 +22,12 @@ import aiohttp
 import asyncpg
 import msgspec
 import uvloop
-from end_to_end import TEMPLATE_ID, until_recorded
+from end_to_end import until_recorded
 from engines import Engines, running_engines
 from sink import Sink, running_sink
 from tables import print_head, print_row
 from tidings_running import RunningTidings, Tidings
+from welcome_email import TEMPLATE_ID, variables_for
 
 from support.commands import folder_for_homes, start_command
 from support.ports import free_port
@@ -75,7 +76,7 @@ class Application:
     def request(self, number: int) -> dict[str, Any]:
         """The request for a short email."""
         person = self.system.people[number % len(self.system.people)]
-        variables = {"name": f"Ada {number}", "link": "https://example.com/start"}
+        variables = variables_for(number)
         return {"channel": "email", "user_id": person, "template_id": TEMPLATE_ID, "variables": variables}
 
     async def delays(self) -> list[float]:

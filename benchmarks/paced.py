@@ -8,8 +8,9 @@ from time import perf_counter
 from uuid import uuid4
 
 import aiohttp
-from end_to_end import TEMPLATE_ID, System, customer, until_recorded
+from end_to_end import System, customer, until_recorded
 from sink import Sink
+from welcome_email import TEMPLATE_ID, variables_for
 
 KEEP_ALIVE_SECONDS = 1.0
 """Gunicorn closes an idle connection after two seconds. A request that it gets at that moment would fail."""
@@ -46,8 +47,7 @@ async def send_at(moments: Sequence[float], system: System, sink: Sink, customer
 
 
 async def _request(http: aiohttp.ClientSession, number: int) -> None:
-    variables = {"name": f"Ada {number}", "link": "https://example.com/start"}
     body = {"request_id": str(uuid4()), "channel": "email", "template_id": TEMPLATE_ID}
-    body |= {"to": customer(number), "variables": variables}
+    body |= {"to": customer(number), "variables": variables_for(number)}
     async with http.post("/v1/notifications", json=body) as response:
         await response.read()  # A connection with an unread response would not be used again.

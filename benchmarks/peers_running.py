@@ -17,6 +17,7 @@ import msgspec
 from end_to_end import CUSTOMERS, System, customer
 from engines import Cpu, Engines, used_by_family
 from sink import Sink
+from welcome_email import sources_for_peers
 
 from support.polling import eventually
 from support.ports import free_port
@@ -65,6 +66,7 @@ class Peer:
             "PEER_DATABASE": self._database,
             "PEER_BROKER": self._engines.broker,
             "PEER_SMTP_PORT": str(self._sink.port),
+            "PEER_EMAIL": msgspec.json.encode(sources_for_peers()).decode(),
         }
         async with AsyncExitStack() as open_until_the_end:
             processes = {}

@@ -10,10 +10,10 @@ from uuid import UUID
 import aiohttp
 import asyncpg
 import msgspec
-from end_to_end import PEOPLE, TEMPLATE_ID, System, customer
+from end_to_end import PEOPLE, System, customer
 from engines import Cpu, Engines, used_by
-from peers.content import HTML, SUBJECT, TEXT
 from sink import Sink
+from welcome_email import TEMPLATE, TEMPLATE_ID
 
 from support.stack import Stack
 
@@ -83,11 +83,9 @@ def _services(stack: Stack) -> Cpu:
 
 async def add_content(gateway: str, key: str, database: asyncpg.Pool, users: int = PEOPLE) -> list[str]:
     """Publish the template and import so many users; returns their ids."""
-    email = {"subject": SUBJECT, "text": TEXT, "html": HTML}
-    template = {"id": TEMPLATE_ID, "category": "transactional", "content": {"en": {"email": email}}}
     headers = {"Authorization": f"Bearer {key}"}
     async with aiohttp.ClientSession(gateway, headers=headers, raise_for_status=True) as http:
-        async with http.post("/v1/templates", json=template):
+        async with http.post("/v1/templates", json={"id": TEMPLATE_ID, **TEMPLATE}):
             pass
         lines = b"\n".join(msgspec.json.encode(customer(number)) for number in range(users))
         async with http.post("/v1/users/import", data=lines, headers=NDJSON) as response:

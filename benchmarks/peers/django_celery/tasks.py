@@ -1,11 +1,12 @@
 """The worker's side: render, send, record."""
 
+import json
 import os
 from functools import cache
 from smtplib import SMTPException
 
 from celery import Celery, Task
-from content import HTML, SENDER, SUBJECT, TEXT
+from content import SENDER
 from django.core.mail import EmailMultiAlternatives, get_connection
 from django.core.mail.backends.base import BaseEmailBackend
 from django.db import connection
@@ -23,7 +24,8 @@ app.conf.update(
 )
 
 _engine = Engine()
-_subject, _text, _html = (_engine.from_string(source) for source in (SUBJECT, TEXT, HTML))
+_sources = json.loads(os.environ["PEER_EMAIL"])
+_subject, _text, _html = (_engine.from_string(_sources[name]) for name in ("subject", "text", "html"))
 
 
 @app.task(bind=True, max_retries=5)

@@ -30,7 +30,7 @@ def notify(request: HttpRequest) -> JsonResponse:
     row = wanted | to | {"id": notification_id, "variables": json.dumps(wanted["variables"])}
     with connection.cursor() as cursor:
         cursor.execute(_ACCEPT, row)
-    send_email.delay(notification_id, to["email"], wanted["variables"])
+    send_email.delay(notification_id, to["email"], wanted["variables"] | {"name": to["name"]})
     return JsonResponse({"id": notification_id, "status": "accepted"}, status=202)
 
 

@@ -71,7 +71,8 @@ async def notify(wanted: Wanted, request: Request) -> dict[str, str]:
         wanted.to.email,
         wanted.to.name,
     )
-    task = {"id": str(notification_id), "address": wanted.to.email, "variables": wanted.variables}
+    variables = wanted.variables | {"name": wanted.to.name}
+    task = {"id": str(notification_id), "address": wanted.to.email, "variables": variables}
     message = aio_pika.Message(json.dumps(task).encode(), delivery_mode=aio_pika.DeliveryMode.PERSISTENT)
     await state.channel.default_exchange.publish(message, "emails")
     return {"id": str(notification_id), "status": "accepted"}

@@ -11,14 +11,17 @@ import aiosmtplib
 import asyncpg
 import uvloop
 from aio_pika.abc import AbstractIncomingMessage
-from content import HTML, SENDER, SUBJECT, TEXT
+from content import SENDER
 from jinja2 import Environment
 
 CONNECTIONS = 10
 PREFETCHED = 100
 
 _plain, _marked_up = Environment(autoescape=False), Environment(autoescape=True)  # noqa: S701 - plain text
-_subject, _text, _html = _plain.from_string(SUBJECT), _plain.from_string(TEXT), _marked_up.from_string(HTML)
+_sources = json.loads(os.environ["PEER_EMAIL"])
+_subject = _plain.from_string(_sources["subject"])
+_text = _plain.from_string(_sources["text"])
+_html = _marked_up.from_string(_sources["html"])
 
 
 def letter(address: str, variables: dict[str, str]) -> EmailMessage:
