@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import IntEnum
+from functools import lru_cache
 
 from tidings.rendering.syntax.markup import name_set
 from tidings.rendering.syntax.tags import TAGS
@@ -74,8 +75,14 @@ class ComputedStyle:
 
 def compute_style(name: str, style: str) -> ComputedStyle:
     """Compute an element's style. The last declaration of a property wins, unless another is `!important`."""
-    css: dict[str, str] = {}
     found = _DECLARATION.findall(f"{_DEFAULTS.get(name, '')};{_strip_comments_and_tags(style).lower()}")
+    return _combine_declarations(name, tuple(found))
+
+
+@lru_cache(maxsize=256)
+def _combine_declarations(name: str, found: tuple[tuple[str, str, str], ...]) -> ComputedStyle:
+    """Emails of one layout share the result. Its key has no text and no URL, so it keeps no secret."""
+    css: dict[str, str] = {}
     for key, value, _ in sorted(found, key=lambda declaration: bool(declaration[2])):
         css[key] = value.strip()
         if key in {"margin", "padding"} and (sides := value.split()):
