@@ -165,3 +165,11 @@ def test_forgotten_forms_are_compiled_again(make_template: Make) -> None:
         push.title for _ in range(3) for t in templates if (push := renderer.render(RenderedPush, t, {}))
     ]
     assert titles == ["a1", "a2", "b1", "b2", "c1", "c2"] * 3
+
+
+def test_equal_tags_fail_with_their_own_lines(make_email) -> None:
+    """Templates share the rewriting of a tag, but each error names the line in its own source."""
+    for line in (1, 3):
+        template = make_email(text="\n" * (line - 1) + "{{ price * count }}")
+        with pytest.raises(RenderError, match=f"line {line}"):
+            Renderer().render(RenderedEmail, template, {"price": "tea", "count": "two"})

@@ -11,7 +11,7 @@ with them also unwraps them before each filter, test, method and index.
 import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from functools import partial
+from functools import lru_cache, partial
 from itertools import pairwise
 from typing import Final, Literal, NamedTuple
 
@@ -556,17 +556,23 @@ def _rewrite_tags(source: str, needs: CoercionNeeds, shortest: int = 0) -> tuple
         start = begin + 2 + code.startswith(("-", "+"))
         old = source[start : begin + 2 + len(code) - code.endswith(("-", "+"))].rstrip()
         line += source.count("\n", done, start)
-        new = old
-        for once in (False, True):  # calculations that are written once are shorter, but slower
-            with suppress(OverflowError, RecursionError):
-                with suppress(SyntaxError):
-                    parser = TagRewriter(old, line, needs, once=once)
-                    new = parser.rewrite(is_statement=source.startswith("{%", begin))
-                break
-        else:
+        new = _rewrite_tag(old, line, needs, is_statement=source.startswith("{%", begin))
+        if new is None:
+            new = old
             too_long.append(line)
         lost_lines = "\n" * (old.count("\n") - new.count("\n"))
         pieces += [source[done:start], new, lost_lines]
         done = start + len(old)
         line = line + old.count("\n")
     return "".join(pieces) + source[done:], too_long
+
+
+@lru_cache(maxsize=256)  # Fields and languages repeat their tags, and publishing renders each several times.
+def _rewrite_tag(code: str, line: int, needs: CoercionNeeds, *, is_statement: bool) -> str | None:
+    """The code of a tag with coercion; None if that is too long."""
+    for once in (False, True):  # calculations that are written once are shorter, but slower
+        with suppress(OverflowError, RecursionError):
+            with suppress(SyntaxError):
+                return TagRewriter(code, line, needs, once=once).rewrite(is_statement=is_statement)
+            return code
+    return None
