@@ -13,9 +13,10 @@ from support.ledger_claims import claim_send, release_send
 from support.polling import eventually
 from support.servers import PATIENCE, ValkeyNode
 from support.timeouts import TIMEOUT
-from tidings.contracts.ledger import KEPT_SECONDS, LEDGER_TAG
+from tidings.contracts.ledger import KEPT_SECONDS, LEASES, LEDGER_TAG, WORKERS_HERE
 from tidings.delivery.ledger.entries import AbandonedClaim, Claim, EntryChange, UnconfirmedSend, entry_key_of
 from tidings.delivery.ledger.outage import FAILOVER_SECONDS
+from tidings.delivery.ledger.script import LEASE_SECONDS
 from tidings.delivery.ledger.store import Ledger, LedgerUnavailable, open_ledger
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.kit.ids import now
@@ -157,6 +158,81 @@ async def test_ledger_entries_expire(redis: Redis, ledgers: list[Ledger]) -> Non
     assert leases
     # -2 means that the key has expired since then; -1 would mean that it never expires.
     assert all(lease != -1 and lease <= 60 for lease in leases)
+
+
+async def calls_of(redis: Redis, command: str) -> int:
+    """How often the server has run a command."""
+    return int((await redis.info("commandstats")).get(f"cmdstat_{command}", {"calls": 0})["calls"])
+
+
+async def until_resting(redis: Redis) -> None:
+    """Return when the only worker has counted a call without renewing its lease."""
+    before = await calls_of(redis, "incrby")
+
+    async def has_counted() -> bool:
+        return await calls_of(redis, "incrby") > before
+
+    await eventually(has_counted)
+
+
+async def test_worker_without_claims_renews_no_lease(own_valkey: ValkeyNode) -> None:
+    """A worker whose sends have ended only counts its calls. One that holds a claim renews its lease."""
+    notification_id = uuid4()
+    async with open_redis(own_valkey.url) as redis:
+        ledger = Ledger(redis)
+
+        async def count_renewals() -> int:
+            before = await calls_of(redis, "expire")
+            for _ in range(10):
+                await ledger.renew_lease()
+            return await calls_of(redis, "expire") - before
+
+        await claim_send(ledger, notification_id, "email", "smtp")
+        assert await count_renewals() == 10
+        await ledger.record(notification_id, "email", TAKEN)
+        assert await count_renewals() <= 2  # these keep its counter
+
+
+async def test_claim_after_a_rest_is_taken_over(own_valkey: ValkeyNode) -> None:
+    """If a worker dies with its first claim after a rest, its lease ends as soon as any other."""
+    notification_id = uuid4()
+    async with open_redis(own_valkey.url) as redis:
+        dead = Ledger(redis)
+        for _ in range(3):
+            await dead.renew_lease()
+        [lease] = await redis.keys(f"{LEASES}*")
+        await claim_send(dead, notification_id, "email", "smtp")
+        assert -1 != await redis.ttl(lease) <= LEASE_SECONDS
+        await redis.pexpire(lease, 1)
+        other = Ledger(redis)
+
+        async def is_taken_over() -> bool:
+            return await claim_send(other, notification_id, "email", "smtp") == AbandonedClaim("smtp")
+
+        await eventually(is_taken_over)
+
+
+@pytest.mark.parametrize("loss", ["flush", "restart"])
+async def test_resting_worker_restores_entries(
+    on_own_valkey: Ledger, own_valkey: ValkeyNode, loss: str
+) -> None:
+    """A worker without claims notices that Redis lost its data, and restores its sends and its presence."""
+    notification_id = uuid4()
+    async with open_redis(own_valkey.url) as redis:
+        await on_own_valkey.record(notification_id, "email", TAKEN)
+        await until_resting(redis)
+        if loss == "flush":
+            await redis.flushall()
+        else:
+            own_valkey.stop()
+            own_valkey.start()
+    async with open_redis(own_valkey.url) as redis:
+
+        async def is_restored() -> bool:
+            history = await Ledger(redis).history(notification_id)
+            return history == {"email": TAKEN} and bool(await redis.exists(WORKERS_HERE))
+
+        await eventually(is_restored)
 
 
 async def test_ledger_is_unavailable_without_redis(on_own_valkey: Ledger, own_valkey: ValkeyNode) -> None:

@@ -28,11 +28,15 @@ _ALWAYS: Final = datetime.max.replace(tzinfo=UTC)
 
 _COMPARE = """
 local key, worker, server, evicted, now, inherited, long_ago = KEYS[1], unpack(ARGV)
-local function read(field) return redis.call('HGET', key, field) end
-local function write(...) redis.call('HSET', key, ...) end
+local fields = {}
+local function remember(list) for index = 1, #list, 2 do fields[list[index]] = list[index + 1] end end
+local function read(field) return fields[field] end
+local function write(...) redis.call('HSET', key, ...) remember({...}) end
+local function delete(field) redis.call('HDEL', key, field) fields[field] = nil end
+remember(redis.call('HGETALL', key))
 local function workers(is_wanted)
   local found = {}
-  for _, field in ipairs(redis.call('HKEYS', key)) do
+  for field in pairs(fields) do
     if string.sub(field, 1, 7) == 'worker:' and is_wanted(string.match(read(field), '(%S+) (%S+)')) then
       table.insert(found, field)
     end
@@ -46,14 +50,14 @@ if not read('server') then
   write('server', server, 'evicted', evicted, 'began_at', began, 'changed_at', began, 'lost_at', began)
 elseif read('server') ~= server then
   for _, field in ipairs(workers(is_absent)) do
-    redis.call('HDEL', key, field)
+    delete(field)
     write('lost_at', read('changed_at'))
   end
   write('server', server, 'evicted', '0', 'changed_at', now)
 end
 if tonumber(evicted) > tonumber(read('evicted')) then write('changed_at', now, 'lost_at', now) end
 write('evicted', evicted, worker, server .. ' ' .. now)
-for _, field in ipairs(workers(is_long_dead)) do redis.call('HDEL', key, field) end
+for _, field in ipairs(workers(is_long_dead)) do delete(field) end
 local absent_since = #workers(is_absent) > 0 and read('changed_at') or '1970-01-01T00:00:00+00:00'
 return {read('began_at'), read('changed_at'), read('lost_at'), absent_since}
 """

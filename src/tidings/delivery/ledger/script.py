@@ -11,11 +11,13 @@ from tidings.kit.redis.cluster import Cluster
 from tidings.kit.redis.hash_slots import PerKeyScript, with_hash_tag
 
 LEASE_SECONDS = 6
+COUNTER_SECONDS = 60
+"""How long the key of a worker without claims lasts. It then only counts that worker's calls."""
 
 # One call contains the steps of all current messages: a call for each would cost the worker more than 100 us.
 # Each command, table and function costs Redis time in each call, and so does a number that it must format.
 _APPLY = """
-local kept, cancelled, replaced, stopped, lasts = @CONSTANTS@
+local kept, cancelled, replaced, stopped = @CONSTANTS@
 local call, sub, owner, dead = redis.call, string.sub, ARGV[1], ARGV[2]
 local mine = 'sending ' .. owner .. ' '
 local answers = {}
@@ -26,7 +28,7 @@ for index = 1, #KEYS do
     if call('HSET', key, target, text) == 1 then call('EXPIRE', key, kept) end
   elseif verb == 'renew' then
     answer = call('INCR', key)
-    call('EXPIRE', key, lasts)
+    call('EXPIRE', key, text)
   elseif verb == 'record' then entry = text
   elseif verb == 'bar' then
     if call('HLEN', key) == call('HEXISTS', key, target) then entry = text else answer = 'busy' end
@@ -92,7 +94,7 @@ class LedgerScript:
     def __init__(self, redis: Redis, owner: str) -> None:
         self._owner: Final = owner
         self._redis = redis
-        constants = f"'{KEPT_SECONDS}', '{CANCELLED}', '{REPLACED}', '{STOPPED}', '{LEASE_SECONDS}'"
+        constants = f"'{KEPT_SECONDS}', '{CANCELLED}', '{REPLACED}', '{STOPPED}'"
         self._script = PerKeyScript(redis, _APPLY.replace("@CONSTANTS@", constants))
 
     async def __call__(self, steps: Sequence[LedgerStep]) -> tuple[list[bytes], int]:
@@ -105,6 +107,15 @@ class LedgerScript:
         if any(replies):
             await self._take_over_dead_claims(steps, replies)
         return replies, calls
+
+    async def release_lease(self) -> int:
+        """Turn the lease of a worker without claims into a mere counter. Returns the count of its calls."""
+        (calls,) = await self._run_steps([], seconds=COUNTER_SECONDS)
+        return int(calls)
+
+    async def count_call(self) -> int:
+        """Raise the count of this worker's calls without renewing anything, and return it."""
+        return int(await self._redis.incr(LEASES + self._owner))
 
     async def _take_over_dead_claims(self, steps: Sequence[LedgerStep], replies: list[bytes]) -> None:
         """Repeat the claims that were blocked by a worker whose lease has expired, and update `replies`."""
@@ -125,14 +136,16 @@ class LedgerScript:
         for index, reply in zip(expired, new_replies, strict=True):
             replies[index] = reply
 
-    async def _run_steps(self, steps: Sequence[LedgerStep], dead: Collection[str] = ()) -> list[Any]:
+    async def _run_steps(
+        self, steps: Sequence[LedgerStep], dead: Collection[str] = (), seconds: int = LEASE_SECONDS
+    ) -> list[Any]:
         """Call the script with these steps and a lease renewal. Claims of `dead` workers can be taken."""
         keys = []
         arguments: list[str] = []
         for step in steps:
             keys.append(step.key)
             arguments += step.verb, step.target, step.text
-        arguments += "renew", "", ""
+        arguments += "renew", "", str(seconds)
         lease = LEASES + self._owner
         shared = [self._owner, " ".join(dead)]
         if type(self._redis) is not Cluster:

@@ -9,7 +9,8 @@ unknown, the gateway may write `stopped`, which also prevents further claims.
 
 Redis may lose its last writes, if it is killed while its disk is slow, or if a replica takes over. So each
 process remembers its own entries. The lease contains the number of calls that the process has made. If that
-number goes back, or a node of a cluster is replaced or emptied, the process writes its entries again.
+number goes back, or a node of a cluster is replaced or emptied, the process writes its entries again. A
+worker without claims renews no lease, and only raises that number.
 """
 
 import asyncio
@@ -46,7 +47,7 @@ from tidings.delivery.ledger.local_entries import LocalEntries
 from tidings.delivery.ledger.losses import LedgerLossDetector, primaries_by_presence_key
 from tidings.delivery.ledger.outage import CONNECTION_ERRORS, RedisOutageTracker
 from tidings.delivery.ledger.presence import announce_presence
-from tidings.delivery.ledger.script import LEASE_SECONDS, LedgerScript, LedgerStep
+from tidings.delivery.ledger.script import COUNTER_SECONDS, LEASE_SECONDS, LedgerScript, LedgerStep
 from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
 from tidings.kit.concurrency.background import background
 from tidings.kit.concurrency.batching import Batcher
@@ -100,6 +101,8 @@ class Ledger:
         self._new_servers = 0
         self._changed_at = -inf
         self._announced_at = -inf
+        self._is_announced = False
+        self._rests_until = -inf
         self._needs_restore = False
         self.losses = LedgerLossDetector(redis, self._owner)
         self.waited_at = -inf
@@ -262,7 +265,7 @@ class Ledger:
         entries are marked to be written again.
         """
         try:
-            replies, calls = await self._script(steps)
+            replies, calls = await self._run_script_or_count(steps)
         except CONNECTION_ERRORS:
             # The idle connections of the pool are lost, too, but would fail at their next use.
             with suppress(*UNREACHABLE):
@@ -275,6 +278,27 @@ class Ledger:
             self._new_servers = self._redis.new_servers
         return replies
 
+    async def _run_script_or_count(self, steps: Sequence[LedgerStep]) -> tuple[list[bytes], int]:
+        """Apply the steps and renew the lease. Without steps and claims, only count the call."""
+        rests_until = self._rests_until
+        self._rests_until = -inf
+        # In a cluster, a claim can succeed although the lease's node fails, so the lease must stay short.
+        if steps or self._local.sending or self._needs_restore or type(self._redis) is Cluster:
+            return await self._script(steps)
+        if monotonic() > rests_until:
+            calls = await self._script.release_lease()
+            self._rests_until = monotonic() + COUNTER_SECONDS / 2
+            return [], calls
+        try:
+            calls = await self._script.count_call()
+        except UNREACHABLE:
+            self._needs_restore = (
+                True  # the counter outlasts a restart, after which others wait for this worker
+            )
+            raise
+        self._rests_until = rests_until if calls > self._call_count else -inf
+        return [], calls
+
     async def _restore_entries(self) -> None:
         """Rewrite this worker's claims and sends from memory to Redis, which may have lost them.
 
@@ -283,6 +307,7 @@ class Ledger:
         """
         self._needs_restore = False
         self._announced_at = -inf
+        self._is_announced = False
         entry_keys = list(reversed(self._local.entries))
         try:
             for chunk in in_chunks(entry_keys, MAX_STEPS):
@@ -312,7 +337,10 @@ class Ledger:
             # If Redis has lost all data, no notification can be cancelled before the entries are back.
             is_due = monotonic() >= self._announced_at + announce_every
             if is_due and node_keys is not None and not self._needs_restore:
-                await announce_presence(self._redis, self.losses, node_keys)
+                # While a worker rests, its counter shows that Redis still has the announcement.
+                is_resting = monotonic() < self._rests_until
+                if not (is_resting and self._is_announced) or self.losses.is_check_due:
+                    self._is_announced = await announce_presence(self._redis, self.losses, node_keys)
                 self._announced_at = monotonic()
 
     async def _check_primaries(self, cluster: Cluster) -> list[str]:
