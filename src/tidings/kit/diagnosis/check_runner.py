@@ -23,12 +23,13 @@ log = structlog.get_logger(__name__)
 class DiagnosticCheck:
     """One check of a subject. It returns every problem as a finding; only bugs raise.
 
-    A `quick` check costs nothing outside the service, so every process can repeat it regularly.
+    A `quick` check is cheap, so every process can repeat it regularly; less often if it `asks_server`.
     """
 
     subject: Subject
     examine: Callable[[], Awaitable[Iterable[Finding]]]
     quick: bool = False
+    asks_server: bool = False
 
 
 def known_finding(finding: Finding) -> DiagnosticCheck:
@@ -53,19 +54,30 @@ class CheckRunner:
 
     async def findings(self) -> list[Finding]:
         """Run all checks. This takes little more than `CHECK_TIMEOUT`."""
-        return await self._run_checks(self._checks)
+        return [*await self._run_checks(self._checks), *self._describe_failures()]
 
-    async def run_quick_checks(self) -> list[Finding]:
-        """Run only the quick checks."""
-        return await self._run_checks([check for check in self._checks if check.quick])
+    async def run_own_checks(self) -> list[Finding]:
+        """Run only the quick checks that need no server."""
+        checks = [check for check in self._checks if check.quick and not check.asks_server]
+        return [*await self._run_checks(checks), *self._describe_failures()]
+
+    async def run_server_checks(self) -> list[Finding]:
+        """Run only the quick checks that ask a server."""
+        return await self._run_checks([check for check in self._checks if check.quick and check.asks_server])
 
     async def _run_checks(self, checks: Sequence[DiagnosticCheck]) -> list[Finding]:
         found = await asyncio.gather(*map(_run_check_with_timeout, checks))
-        found.append([_repeated_failure_finding(*one) for one in still_failing(self._failures or {}).items()])
+        return self._name_service(one for each in found for one in each)
+
+    def _describe_failures(self) -> list[Finding]:
+        found = [_repeated_failure_finding(*one) for one in still_failing(self._failures or {}).items()]
         if self._guard:
             subject = Subject(Area.SETTINGS, "installation")
-            found.append([subject.error(one, REMEDY) for one in self._guard.conflicts.values()])
-        return [msgspec.structs.replace(one, services=[self._service]) for each in found for one in each]
+            found += [subject.error(one, REMEDY) for one in self._guard.conflicts.values()]
+        return self._name_service(found)
+
+    def _name_service(self, findings: Iterable[Finding]) -> list[Finding]:
+        return [msgspec.structs.replace(one, services=[self._service]) for one in findings]
 
 
 def _repeated_failure_finding(kind: CallKind, reason: str) -> Finding:

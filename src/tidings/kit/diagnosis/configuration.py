@@ -23,7 +23,7 @@ def settings_check(checks: Mapping[str, Callable[[], Awaitable[None]]]) -> Diagn
         ]
         return found or [subject.ok("No wrong settings found")]
 
-    return DiagnosticCheck(subject, examine, quick=True)
+    return DiagnosticCheck(subject, examine, quick=True, asks_server=True)
 
 
 def fault_and_remedy(message: str) -> tuple[str, str]:

@@ -28,7 +28,7 @@ def broker_connection_check(broker: Broker) -> DiagnosticCheck:
             return [subject.error(f"The broker is not usable: {error}", remedy)]
         return [subject.ok("The broker responds")]
 
-    return DiagnosticCheck(subject, examine, quick=True)
+    return DiagnosticCheck(subject, examine, quick=True, asks_server=True)
 
 
 def queues_check(broker: Broker, topology: BrokerTopology) -> DiagnosticCheck:

@@ -8,6 +8,7 @@ import msgspec
 from redis.asyncio import Redis
 
 _FORGOTTEN_SECONDS = 3600.0
+_LIST_AGAIN_SECONDS = 600.0
 
 
 class ReportExchange[R: msgspec.Struct]:
@@ -22,16 +23,25 @@ class ReportExchange[R: msgspec.Struct]:
         """A sorted set of the names. A search for keys by pattern would read everything in Redis."""
         self._kind = kind
         self._seconds = seconds
+        self._listed_at: dict[str, float] = {}
 
     async def put(self, name: str, report: R, *, seconds: int | None = None) -> None:
         """Replace the last report with this name."""
         moment = time()
+        key = self._build_report_key(name)
+        body = msgspec.json.encode(report)
+        seconds = seconds or self._seconds
+        is_listed = 0 <= moment - self._listed_at.get(name, 0) < _LIST_AGAIN_SECONDS
+        # If the last report is gone, its name may be gone too.
+        if is_listed and await self._redis.set(key, body, ex=seconds, xx=True):
+            return
         async with self._redis.pipeline(transaction=False) as pipe:
-            pipe.set(self._build_report_key(name), msgspec.json.encode(report), ex=seconds or self._seconds)
+            pipe.set(key, body, ex=seconds)
             pipe.zadd(self._names, {name: moment})
             pipe.zremrangebyscore(self._names, "-inf", moment - _FORGOTTEN_SECONDS)
             pipe.expire(self._names, int(_FORGOTTEN_SECONDS))
             await pipe.execute()
+        self._listed_at[name] = moment
 
     async def withdraw(self, name: str) -> None:
         """Delete a report, because its process ends."""

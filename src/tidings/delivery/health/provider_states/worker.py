@@ -27,6 +27,8 @@ from tidings.kit.redis.report_exchange import ReportExchange
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 
 REPORT_SECONDS = 5.0
+IDLE_REPORT_SECONDS = 10.0
+"""The interval of a worker without recent calls."""
 SHORTEST_PAUSE = 0.25
 """The least seconds between two reports. While a provider is probed, its breaker changes with each call."""
 STARTING_SECONDS = 2.0
@@ -83,7 +85,7 @@ class ChannelProviders:
         job = Job(
             "provider_states",
             self._publish_report,
-            every=REPORT_SECONDS,
+            every=IDLE_REPORT_SECONDS,
             pause=SHORTEST_PAUSE,
             wakeup=self._routes.wakeup,
             waits=_NOT_REPORTED,
@@ -95,11 +97,13 @@ class ChannelProviders:
 
     async def _publish_report(self) -> None:
         # The end of a pause changes the state, too.
-        self._routes.wakeup.wake_in(min(REPORT_SECONDS, self._routes.next_pause_end()))
+        self._routes.wakeup.wake_in(self._routes.next_pause_end())
         report = build_worker_report(self._worker, self._routes, self._file)
         if monotonic() > self._consuming_since + STARTING_SECONDS:
             lowest_ids = {priority: one.lowest_id for priority, one in self._consumers.items()}
             report = msgspec.structs.replace(report, lowest_ids=lowest_ids)
+        if not report.lowest_ids or any(one.calls.calls for one in report.providers):
+            self._routes.wakeup.start_interval(REPORT_SECONDS)
         try:
             await self._exchange.put(self._worker, report)
             self._failed = False
