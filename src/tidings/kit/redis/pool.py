@@ -32,6 +32,7 @@ class Connections:
         self._idle: deque[tuple[Connection, float]] = deque()
         """Each with the time of its last use, the oldest first."""
         self._busy: dict[Connection, SlotHolder] = {}
+        self._has_spares = asyncio.Event()
 
     async def take(self, pool: ServicePool) -> Connection:
         """Take an open connection for a service, and wait for at most the `timeout` of its `pool`."""
@@ -65,11 +66,16 @@ class Connections:
     def give_back(self, connection: Connection) -> None:
         if connection.is_connected:
             self._idle.append((connection, monotonic()))
+        if len(self._idle) > 1:
+            self._has_spares.set()
         self._slots.free(self._busy.pop(connection))
 
     async def keep_closing_spares(self) -> None:
         """Close the connections that a burst has left, until this is cancelled."""
         while True:
+            if len(self._idle) <= 1:
+                self._has_spares.clear()
+            await self._has_spares.wait()
             await asyncio.sleep(SPARE_SECONDS)
             while len(self._idle) > 1 and monotonic() - self._idle[0][1] > SPARE_SECONDS:
                 await _disconnect(self._idle.popleft()[0])

@@ -4,7 +4,7 @@ import asyncio
 import signal
 from collections.abc import Iterator
 from contextlib import contextmanager
-from time import monotonic
+from time import monotonic, process_time
 from types import FrameType
 
 import structlog
@@ -13,6 +13,9 @@ from prometheus_client import Histogram
 from tidings.kit.telemetry.logs import log_ids
 
 INTERVAL = 0.1
+IDLE_INTERVAL = 0.5
+IDLE_SHARE = 0.02
+"""A process is idle while it uses less than this share of a core."""
 BLOCKED_SECONDS = 0.25
 """From this delay on, the cause is logged."""
 SHOWN_FRAMES = 6
@@ -20,7 +23,7 @@ _OURS = f"{__name__.partition('.')[0]}."
 
 LOOP_DELAY = Histogram(
     "tidings_event_loop_delay_seconds",
-    "Delay of the event loop, measured ten times a second",
+    "Delay of the event loop, measured ten times a second, or twice when it is idle",
     buckets=(0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10),
 )
 
@@ -44,7 +47,7 @@ def watching_loop() -> Iterator[None]:
 
 
 class _LoopDelayMonitor:
-    """Detects a blocked event loop with a SIGALRM, which the loop postpones ten times a second.
+    """Detects a blocked event loop with a SIGALRM, which the loop postpones with each measurement.
 
     The signal handler then interrupts the code that blocks the loop, and records its stack and ids. Otherwise
     this costs only one system call each time.
@@ -53,14 +56,20 @@ class _LoopDelayMonitor:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._due = 0.0
+        self._interval = INTERVAL
+        self._cpu_seconds = 0.0
         self._seen: dict[str, object] | None = None
         self._next: asyncio.TimerHandle | None = None
 
     def schedule_measurement(self) -> None:
         """Schedule the next measurement of the delay, and the signal that fires if it is late."""
-        self._due = monotonic() + INTERVAL
-        self._next = self._loop.call_later(INTERVAL, self._measure_delay)
-        signal.setitimer(signal.ITIMER_REAL, INTERVAL + BLOCKED_SECONDS)
+        before = self._cpu_seconds
+        self._cpu_seconds = process_time()
+        is_idle = self._cpu_seconds - before < IDLE_SHARE * self._interval
+        self._interval = IDLE_INTERVAL if is_idle else INTERVAL
+        self._due = monotonic() + self._interval
+        self._next = self._loop.call_later(self._interval, self._measure_delay)
+        signal.setitimer(signal.ITIMER_REAL, self._interval + BLOCKED_SECONDS)
 
     def stop(self) -> None:
         """Stop measuring."""
