@@ -99,12 +99,14 @@ TIMED = [
     ("email SMTP RSET", "probes a connection that was idle"),
     # These depend on how long the email or its statements take, or on the jobs in between.
     ("gateway SQL with locked as ( … then 'queued' …", "sets the state to `queued` if the report is late"),
-    ("email Redis EVALSHA delivery-owner:*", "renews the worker's lease, more often after a send"),
+    ("email Redis EVALSHA delivery-owner:*", "renews the worker's lease, or ends it after a send"),
+    ("email Redis INCRBY delivery-owner:*", "checks that Redis has lost nothing, more often after a send"),
     ("email Redis SET delivery-ledger", "shows gateways that this Redis holds the ledger"),
     ("… SQL set session enable_seqscan = off; …", "prepares a connection for look-ups by key"),
     ("… SQL set session enable_seqscan = default; …", "prepares a connection for other statements"),
     ("… SQL discard plans", "has look-ups planned again"),
-    # An idle installation makes these too, at least every two seconds.
+    # Polls make these, at least every two seconds while anything is written.
+    ("… SQL select pg_current_snapshot()::text", "looks for writes"),
     ("… SQL select clock_timestamp(), least(…", "polls for due jobs"),
     ("… SQL select least( $2::float8, … from broker.message …", "polls for messages"),
     ("… Redis ZRANGE processes", "looks for processes of other releases"),

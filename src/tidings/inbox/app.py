@@ -108,7 +108,7 @@ def _build_jobs(
         Job("trim", trimmer.trim, wakeup=trimmer.wakeup, waits="inboxes_not_trimmed"),
         Job("expired_messages", store.hide_expired, due=NEXT_EXPIRY, pause=1, waits="expired_messages_stay"),
         Job("old_messages", old, every=600, waits="old_messages_stay"),
-        Job("erasures", erasures, every=5, waits="erasures_wait", outages=(RemoteProblem,)),
+        Job("erasures", erasures, every=5, follows="users", waits="erasures_wait", outages=(RemoteProblem,)),
         Job("merges", merger.apply_next, due=NEXT_MERGE, wakeup=merger.wakeup, waits="merges_wait"),
         Job("stragglers", store.erase_stragglers, due=NEXT_STRAGGLERS, waits="erasures_wait"),
         audit_retention(database, settings.audit_retention_days),

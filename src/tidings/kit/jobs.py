@@ -1,4 +1,4 @@
-"""Runs the background jobs of a service: after intervals, after wake-ups, and when their rows are due.
+"""Runs the background jobs of a service: after intervals, wake-ups or writes, and when their rows are due.
 
 Several processes run the same jobs. Each step locks or leases the rows that it works on, so if a process is
 killed, another one continues.
@@ -7,10 +7,11 @@ killed, another one continues.
 import asyncio
 import math
 import random
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import datetime, timedelta
+from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
@@ -29,7 +30,7 @@ if TYPE_CHECKING:  # Services without a database do not load its driver.
 
 RETRY_SECONDS: Final = 1.0
 START_GAP: Final = 0.03
-"""Seconds between the first runs of two jobs, so that they do not each open a connection."""
+"""Seconds between two jobs that start together, so that they do not each open a connection."""
 MIN_POLL_INTERVAL: Final = 0.05
 """The least time between two polls for due jobs."""
 POLL_TIMEOUT: Final = 3.0
@@ -124,8 +125,10 @@ class Job:
     """Further errors that are logged as `waits`."""
     every: float | None = None
     """Run at the start, and at most this many seconds after each run."""
+    follows: str | None = None
+    """The service whose writes make its work. If it runs in this process, the job rests until a write."""
     due: str | None = None
-    """Run at the time that this query returns, if any. It runs several times a second: use an index."""
+    """Run at the time that this query returns, if any. It can run several times a second: use an index."""
     wakeup: Wakeup = field(default_factory=Wakeup)
     pause: float = 0.0
     """The least time between two runs."""
@@ -168,7 +171,7 @@ class _Progress:
 
 @dataclass(frozen=True, slots=True)
 class PollConfig:
-    """The database to poll for due jobs, and the interval, which is halved while a job is due.
+    """The database to poll for due jobs, and the interval after writes, which is halved while a job is due.
 
     One statement runs the `due` queries of all jobs. It finds the work of every process, of any release, and
     needs no session of its own.
@@ -176,6 +179,8 @@ class PollConfig:
 
     database: Database
     seconds: float
+    rest_seconds: float = 60.0
+    """How long jobs wait for a write before they look anyway, for example because the clock was set."""
 
 
 class Jobs:
@@ -187,6 +192,7 @@ class Jobs:
         self._locks = {job.name: asyncio.Lock() for job in jobs}
         self._progress = {job.name: _Progress() for job in jobs}
         self._timed = [job for job in jobs if job.due is not None]
+        self._periodic = [job for job in jobs if job.every is not None]
         self._poll = poll
         self._poll_again = Wakeup()
         times = ", ".join(f"least(({job.due}), now() + interval '1 day')" for job in self._timed)
@@ -202,8 +208,8 @@ class Jobs:
         works = []
         if loops:
             works = [self._run_job_forever(job) for job in self._jobs.values()]
-            works += [self._poll_for_due_jobs(self._poll)] if self._poll else []
-            for position, job in enumerate(job for job in self._jobs.values() if job.every is not None):
+            works += self._build_poll_loops(self._poll) if self._poll else []
+            for position, job in enumerate(self._periodic):
                 job.wakeup.start_interval(position * START_GAP)
             _looping.add(self)
         try:
@@ -275,6 +281,30 @@ class Jobs:
             steps=progress.steps,
         )
 
+    def _build_poll_loops(self, poll: PollConfig) -> list[Coroutine[None, None, None]]:
+        """The poll for due jobs, and the loops that wake it and the jobs that follow writes."""
+        writes = poll.database.writes
+        followers = [
+            writes.follow(partial(self._wake_if_resting, job, position * START_GAP), job.every)
+            for position, job in enumerate(self._periodic)
+            if job.follows and job.every
+        ]
+        return [
+            self._poll_for_due_jobs(poll),
+            writes.follow(self._poll_again.wake, poll.seconds),
+            *followers,
+            writes.watch(poll.database.fetchval),
+        ]
+
+    def _rest_seconds_of(self, job: Job) -> float:
+        """How long a job may wait for a write; 0 unless this process notices the writes that it follows."""
+        poll = self._poll
+        return poll.rest_seconds if poll and job.follows in poll.database.writes.schemas else 0
+
+    def _wake_if_resting(self, job: Job, delay: float) -> None:
+        if self._rest_seconds_of(job):
+            job.wakeup.start_interval(delay)
+
     async def _run_job_forever(self, job: Job) -> None:
         done = RUNS.labels(f"{self._service}.{job.name}", "done")
         progress = self._progress[job.name]
@@ -307,8 +337,9 @@ class Jobs:
                 if job.due is not None:
                     self._poll_again.wake()  # the step may have changed the times of any job
             if job.every is not None and self in _looping:
+                seconds = max(job.every, self._rest_seconds_of(job))
                 # The variation keeps jobs with the same interval apart.
-                job.wakeup.start_interval(job.every * random.uniform(0.95, 1))  # noqa: S311 - not a secret
+                job.wakeup.start_interval(seconds * random.uniform(0.95, 1))  # noqa: S311 - not a secret
         return repeated
 
     async def _flush_job(self, job: Job) -> None:
@@ -350,15 +381,15 @@ class Jobs:
                 job.wakeup.wake()
 
     async def _find_due_jobs(self, poll: PollConfig) -> tuple[list[Job], float]:
-        """The jobs that are due, and the seconds until the next poll."""
+        """The jobs that are due, and the seconds until the next poll if nothing is written."""
         [(database_time, *times)] = await poll.database.fetch(self._statement, timeout=POLL_TIMEOUT)
         # Some steps go by our clock, and some by that of PostgreSQL. Running too early does no harm.
         clocks = (now(), database_time)
         due = [job for job, at in zip(self._timed, times, strict=True) if at <= max(clocks)]
         ahead = [(at - clock).total_seconds() for at in times for clock in clocks if at > clock]
         # A job with a pause may be due all the time, and could not run sooner.
-        is_busy = any(not job.pause for job in due)
-        return due, min([poll.seconds / 2 if is_busy else poll.seconds, *ahead])
+        again = [job.pause or poll.seconds / 2 for job in due]
+        return due, min([poll.rest_seconds, *again, *ahead])
 
 
 async def read_job_states() -> list[JobState]:

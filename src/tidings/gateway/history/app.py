@@ -74,8 +74,8 @@ def build_history(
         consumers=[QueueConsumer(STATUS_QUEUE, StatusReportHandler(tracking), REPORTS_AT_ONCE)],
         jobs=[
             *event_stream_jobs(feed, settings.database_direct_url or settings.database_url),
-            Job("statistics", outcomes.add_up, every=10, waits="counts_wait"),
-            Job("results", results.add_up, every=10, waits="counts_wait"),
+            Job("statistics", outcomes.add_up, every=10, follows="gateway", waits="counts_wait"),
+            Job("results", results.add_up, every=10, follows="gateway", waits="counts_wait"),
         ],
         on_stop=[feed.end_streams],
     )

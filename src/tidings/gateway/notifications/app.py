@@ -11,7 +11,7 @@ from tidings.contracts.codes import Priority
 from tidings.contracts.queues import CALLBACKS_QUEUE, CRITICAL_QUEUES
 from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.notifications.callbacks.app import Callbacks, open_callbacks
-from tidings.gateway.notifications.callbacks.changes import UserChangePoller
+from tidings.gateway.notifications.callbacks.changes import POLL_SECONDS, UserChangePoller
 from tidings.gateway.notifications.callbacks.lease_store import NEXT_CALLBACK
 from tidings.gateway.notifications.dispatch.dispatcher import LINGER_SECONDS, NotificationDispatcher
 from tidings.gateway.notifications.dispatch.losses import CONFIRM_SECONDS, LossRecovery, QueueInspector
@@ -119,7 +119,20 @@ def _callback_jobs(callbacks: Callbacks, changes: UserChangePoller) -> list[Job]
     wakeup = callbacks.dispatcher.wakeup
     return [
         Job("callbacks", run_round, due=NEXT_CALLBACK, wakeup=wakeup, waits="callbacks_not_dispatched"),
-        Job("subscriptions", callbacks.subscriptions.refresh, every=2, waits="subscriptions_not_refreshed"),
-        Job("changes", changes.catch_up, every=2, waits="changes_wait"),
+        Job(
+            "subscriptions",
+            callbacks.subscriptions.refresh,
+            every=2,
+            follows="gateway",
+            waits="subscriptions_not_refreshed",
+        ),
+        Job(
+            "changes",
+            changes.catch_up,
+            every=POLL_SECONDS,
+            follows="users",
+            wakeup=changes.wakeup,
+            waits="changes_wait",
+        ),
         Job("old_callbacks", callbacks.deliveries.drop_old, every=60, waits="cleaning_failed"),
     ]

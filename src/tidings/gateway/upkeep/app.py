@@ -55,7 +55,7 @@ async def build_upkeep(
     )
     return Parts(
         jobs=[
-            erasing("receive_erasures", receive, every=settings.erasure_seconds),
+            erasing("receive_erasures", receive, every=settings.erasure_seconds, follows="users"),
             erasing("apply_erasures", apply, due=NEXT_ERASURE, wakeup=received, polls=True),
             ageing("retention", retention.delete, wakeup=retention.wakeup),
             # A job of its own, so that it does not wait while a large week is deleted.

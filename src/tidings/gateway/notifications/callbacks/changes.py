@@ -10,7 +10,10 @@ from tidings.client.http import RemoteUnavailable
 from tidings.client.internal.changes import ChangeFeed
 from tidings.contracts.callbacks import ReplyCallback
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
+from tidings.kit.jobs import Wakeup
 from tidings.kit.postgres.database import Connection, Database
+
+POLL_SECONDS = 2.0
 
 _OF_REPLIES = (
     "select id, body from callback_deliveries where type = 'reply.received' and event_id = any($1::uuid[])"
@@ -34,6 +37,7 @@ class UserChangePoller:
         self._database = database
         self._recorder = recorder
         self._feed = feed
+        self.wakeup = Wakeup()
 
     async def catch_up(self) -> None:
         """Fetch the user service's pending replies and removed destinations, and store their callbacks.
@@ -48,7 +52,7 @@ class UserChangePoller:
                 self._recorder.wake_dispatcher()
                 await self._feed.note_applied(changes)
         except RemoteUnavailable:
-            return
+            self.wakeup.start_interval(POLL_SECONDS)
 
 
 async def _redact_replies(connection: Connection, ids: Sequence[UUID]) -> None:
