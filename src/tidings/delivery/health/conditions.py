@@ -65,9 +65,9 @@ def _find_pauses(route: Route[Any, Any]) -> Iterator[Condition]:
     if scope.alert:
         health = ProviderHealth.RECIPIENTS_REJECTED if scope.needs_operator else ProviderHealth.THROTTLED
         yield Condition(health, age, scope.alert, scope.hold_reason, route.for_lane(Priority.BULK))
-    for one in (route, route.first_waiting_lane()):
-        if one.seconds_until_ready() and one.reason is Reason.BUDGET_SPENT:
-            yield Condition(ProviderHealth.BUDGET_SPENT, breaker.age(), one.detail, one.reason, one)
+    for lane in (route, route.first_waiting_lane()):
+        if lane.seconds_until_ready() and lane.reason is Reason.BUDGET_SPENT:
+            yield Condition(ProviderHealth.BUDGET_SPENT, breaker.age(), lane.detail, lane.reason, lane)
 
 
 def _find_failures(calls: CallLog) -> Iterator[Condition]:
