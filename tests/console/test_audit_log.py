@@ -2,10 +2,13 @@
 
 import asyncio
 import csv
+from datetime import timedelta
 from uuid import uuid4
 
 import pytest
+from playwright.async_api import expect
 
+from console.conftest import open_context, start_session
 from docs.markdown import ROOT, table_rows
 from tidings.client.sdk import Tidings
 from tidings.console.audit.words import ACTIONS, line_of
@@ -60,3 +63,36 @@ def test_replay_has_a_link():
     )
     line = line_of(entry, {})
     assert (line.href, line.detail) == ("/dead-letters/replays/7", "again: no")
+
+
+async def test_entries_name_their_object_and_keep_values(page, stack, browser, check):
+    """The log says whose session ended, and whose messages were cancelled or withdrawn, in which topic."""
+    name = f"Grace {uuid4().hex}"
+    topic = f"order_{uuid4().hex}"
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        key = await tidings.api_keys.create(NewApiKey(name=name, role=Role.VIEWER))
+        user = await tidings.users.add(NewUser(name=name, email=f"{topic}@example.com"))
+    async with await open_context(stack, browser) as context:
+        await start_session(context, key.key)
+    sessions = (await stack.http.get(f"{stack.gateway}/v1/sessions")).json()["sessions"]
+    (await stack.http.delete(f"{stack.gateway}/v1/sessions/{sessions[0]['id']}")).raise_for_status()
+    request = {"user_id": str(user.id), "topic": topic}
+    await stack.accept(**request, send_at=(now() + timedelta(days=1)).isoformat())
+    card = {"template_id": None, "variables": None, "content": {"inbox": {"title": "Hi", "body": "Hi"}}}
+    await stack.wait_settled(await stack.accept("inbox", **request, **card, category="general"))
+    cancel = {"filter": {"user_id": str(user.id), "topic": topic}, "withdraw": True}
+    (await stack.http.post(f"{stack.gateway}/v1/notifications/cancel", json=cancel)).raise_for_status()
+    await page.goto("/audit-log")
+    await expect(page.get_by_role("row", name=f"ended the session of {name}")).to_be_visible()
+    for words in ("cancelled notifications of a filter", "withdrew inbox messages"):
+        row = page.get_by_role("row", name=words).first
+        await expect(row).to_contain_text(f"topic: {topic}")
+        await expect(row).to_contain_text(f"user: {name}")
+    await check()
+
+
+def test_values_stay_as_they_are():
+    """A prefix, a list and a word that is usually left out are all shown unchanged."""
+    detail = {"prefix": "tdg_live_-_3A", "events": ["reply_received"], "topic": "live", "mode": "live"}
+    entry = AuditEntry(id=new_id(), at=now(), actor="a", action="api_key.rotated", subject="7", detail=detail)
+    assert line_of(entry, {}).detail == "prefix: tdg_live_-_3A; events: reply_received; topic: live"

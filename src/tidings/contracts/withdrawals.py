@@ -1,5 +1,6 @@
 """The gateway's requests to the inbox service, for a cancel with `withdraw`."""
 
+from typing import Any
 from uuid import UUID
 
 from tidings.contracts.base import Incoming, Outgoing
@@ -23,9 +24,13 @@ class NamedMessage(InboxOwner, frozen=True, kw_only=True):
 
 
 class InboxWithdrawal(Incoming, frozen=True, kw_only=True):
-    """A request to withdraw all `messages`, and up to 1,000 that match `filter`. `actor` is for the audit."""
+    """A request to withdraw all `messages`, and up to 1,000 that match `filter`.
+
+    `actor` and `selection` are for the audit log.
+    """
 
     actor: str
+    selection: dict[str, Any] = {}
     messages: list[NamedMessage] = []
     filter: WithdrawalFilter | None = None
     dry_run: bool = False

@@ -26,7 +26,7 @@ ACTIONS: Final[Mapping[str, Phrase]] = {
     "api_key.rotated": Phrase("created a new secret for the API key", "key"),
     "api_key.revoked": Phrase("revoked the API key", "key"),
     "session.started": Phrase("signed in"),
-    "session.ended": Phrase("ended a session"),
+    "session.ended": Phrase("ended the session of", "thing"),
     "signing_key.created": Phrase("created a signing key for access tokens"),
     "notifications.cancelled": Phrase("cancelled notifications of", "thing"),
     "notification.repeated": Phrase("resent the notification", "notification"),
@@ -125,6 +125,8 @@ PAGES: Final = {
 ACTORS: Final = {"recipient": "A recipient", "tidings": "Tidings", "cli": "The tidings command"}
 LOGS: Final = {"users": "users, audiences, categories and senders", "templates": "templates and partials"}
 """The changes that these services record. The service of a channel records changes to its messages."""
+_SELECTIONS: Final = {"filter": "a filter", "request_ids": "requests", "followers": "removed followers"}
+"""The subjects of `notifications.cancelled` that are not ids."""
 SERVICES: Final = frozenset({"gateway", "users", "templates", *Channel})
 _KEY_FIELDS: Final = {
     "name": ("name", ""),
@@ -161,15 +163,18 @@ def missing_from(service: str) -> str:
 
 def person_in(entry: AuditEntry) -> str:
     """The id of the person whom an entry is about, if there is one."""
-    if entry.action.startswith(("device.", "destination.")):
-        return str(entry.detail.get("user_id", ""))
-    return entry.subject if ACTIONS.get(entry.action, Phrase("")).kind == "person" else ""
+    is_subject = ACTIONS.get(entry.action, Phrase("")).kind == "person"
+    return str(entry.detail.get("user_id") or (entry.subject if is_subject else ""))
 
 
 def line_of(entry: AuditEntry, names: Mapping[str, str]) -> LogLine:
     """An entry as a sentence. `names` maps ids to the names of keys and people."""
     deed = ACTIONS.get(entry.action, Phrase(in_words(entry.action.replace(".", " ")), "thing"))
-    subject = person_in(entry) or entry.subject
+    subject = person_in(entry) if deed.kind == "person" else entry.subject
+    if entry.action == "session.ended":
+        subject = entry.detail.get("owner", subject)
+    elif entry.action == "notifications.cancelled":
+        subject = _SELECTIONS.get(subject, subject)
     thing = names.get(subject) or str(entry.detail.get("name") or subject) if deed.kind else ""
     page = PAGES.get(deed.kind)
     return LogLine(
@@ -181,7 +186,7 @@ def line_of(entry: AuditEntry, names: Mapping[str, str]) -> LogLine:
         detail=(
             _key_change_in_words(entry.detail["before"], entry.detail["after"])
             if entry.action == "api_key.changed"
-            else _in_words(entry.detail, shown={thing, subject})
+            else _in_words(entry.detail, names, shown={thing, subject})
         ),
     )
 
@@ -192,14 +197,23 @@ def who(actor: str, names: Mapping[str, str]) -> str:
     return ACTORS.get(actor) or names.get(actor, actor)
 
 
-def _in_words(detail: Mapping[str, Any], *, shown: set[str]) -> str:
+def _in_words(detail: Mapping[str, Any], names: Mapping[str, str], *, shown: set[str]) -> str:
     details = [
-        f"{in_words(name)}: {_format_value(value)}"
+        _describe_detail(name, value, names)
         for name, value in detail.items()
         if value not in (None, "", [], {}) and str(value) not in shown and not _is_plain(name, detail)
     ]
     text = "; ".join(details)
     return text if len(text) <= DETAIL_CHARS else f"{text[:DETAIL_CHARS]}…"
+
+
+def _describe_detail(name: str, value: Any, names: Mapping[str, str]) -> str:  # noqa: ANN401 - JSON
+    """One detail. Only the names of fields are written as words: all other values stay as they are."""
+    if name == "user_id" and value in names:
+        return f"user: {names[value]}"
+    if name in {"fields", "edited_fields"}:
+        value = [in_words(one) for one in value]
+    return f"{in_words(name)}: {_format_value(value)}"
 
 
 def _key_change_in_words(before: Mapping[str, Any], after: Mapping[str, Any]) -> str:
@@ -234,13 +248,15 @@ def _format_value(value: object) -> str:
         case bool():
             return "yes" if value else "no"
         case list():
-            return ", ".join(map(in_words, value))
+            return ", ".join(map(_format_value, value))
         case dict():
-            return ", ".join(f"{in_words(name)} {_format_value(one)}" for name, one in value.items())
+            return ", ".join(f"{name} {_format_value(one)}" for name, one in value.items())
         case _:
-            return in_words(str(value))
+            return str(value)
 
 
 def _is_plain(name: str, detail: Mapping[str, Any]) -> bool:
     """Whether a field is redundant or unimportant."""
-    return (name == "scopes" and bool(detail.get("role"))) or name == "ends_at" or detail[name] == "live"
+    if name == "scopes":
+        return bool(detail.get("role"))
+    return name == "ends_at" or (name, detail[name]) == ("mode", "live")

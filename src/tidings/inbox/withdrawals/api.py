@@ -23,7 +23,9 @@ async def withdraw_messages(
     withdrawn = 0
     if not data.dry_run:
         found = await withdrawal_store.find(data.filter, limit=MAX_CANCELS) if data.filter else []
-        withdrawn = await withdrawal_store.withdraw([*data.messages, *found], actor=data.actor)
+        withdrawn = await withdrawal_store.withdraw(
+            [*data.messages, *found], actor=data.actor, selection=data.selection
+        )
     if data.messages:
         # A message may be named with the id of a merged user. The merge hides it in the other inbox.
         await merger.feed.try_to_catch_up()

@@ -3,7 +3,7 @@
 Like every change, it first locks the inboxes, in the order of their keys.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 from tidings.contracts.withdrawals import NamedMessage, WithdrawalFilter
@@ -29,7 +29,9 @@ class WithdrawalStore(SqlStore):
         )
         return [NamedMessage(**row) for row in rows]
 
-    async def withdraw(self, messages: Iterable[NamedMessage], *, actor: str) -> int:
+    async def withdraw(
+        self, messages: Iterable[NamedMessage], *, actor: str, selection: Mapping[str, object]
+    ) -> int:
         """Hide messages, even those that have yet to arrive. Returns how many were in an inbox."""
         total = 0
         keys = sorted({(one.user_id, one.sandbox, one.id) for one in messages})
@@ -37,9 +39,8 @@ class WithdrawalStore(SqlStore):
             async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
                 withdrawn = await connection.fetchval(_WITHDRAW, *zip(*chunk, strict=True))
                 if withdrawn:
-                    await record(
-                        connection, actor, "inbox_messages.withdrawn", "cancel", {"withdrawn": withdrawn}
-                    )
+                    detail = {"withdrawn": withdrawn, **selection}
+                    await record(connection, actor, "inbox_messages.withdrawn", "cancel", detail)
             total += withdrawn
         return total
 

@@ -146,7 +146,8 @@ async def list_audit_entries(
         actor=actor, action=action, subject=subject, since=since, correlation_id=correlation_id
     )
     page = await audit_logs.page(service, wanted, partial=partial, cursor=cursor, limit=limit)
-    texts = {text for entry in page.entries for text in (entry.actor, entry.subject)}
+    owners = {entry.detail.get("owner", "") for entry in page.entries if entry.action == "session.ended"}
+    texts = {text for entry in page.entries for text in (entry.actor, entry.subject)} | owners
     keys = await key_store.names(filter(None, map(uuid_of, texts)))
-    people = await people_store.read_changed_names({entry.actor for entry in page.entries})
+    people = await people_store.read_changed_names({entry.actor for entry in page.entries} | owners)
     return msgspec.structs.replace(page, names=people | keys)

@@ -9,6 +9,7 @@ process dies in between, the worker reports the cancellation.
 from collections.abc import Sequence
 from uuid import UUID
 
+import msgspec
 from prometheus_client import Counter
 
 from tidings.contracts.cancels import MAX_CANCELS, CancelAnswer, CancelItem, CancelProblem, NewCancels
@@ -21,11 +22,13 @@ from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
 from tidings.kit.formats.chunks import in_chunks
-from tidings.kit.ids import time_of
+from tidings.kit.ids import time_of, uuid_of
 from tidings.kit.security.auth import Principal
 from tidings.kit.settings import name_variable
 
 CANCELS = Counter("tidings_cancels_total", "Requests to cancel a notification, by result", ["answer"])
+
+MAX_AUDITED_REQUESTS = 20
 
 
 class Canceller:
@@ -58,7 +61,9 @@ class Canceller:
             return CancelAnswer(cancelled=0, refused=0, left=waiting, unknown=[], items=[], warnings=warnings)
         await self._store.cancel_key(wanted, caller)
         found = await self._store.select(wanted, caller)
-        terms = CancelTerms(wanted.reason, caller.sandbox, caller.owner, _audit_subject(wanted))
+        terms = CancelTerms(
+            wanted.reason, caller.sandbox, caller.owner, _audit_subject(wanted), describe_selection(wanted)
+        )
         items = await self.cancel_each(found.ids, terms)
         refused = sum(item.problem is not None for item in items)
         cancelled = len(items) - refused
@@ -129,6 +134,15 @@ def _audit_subject(wanted: NewCancels) -> str:
     if wanted.filter is not None:
         return "filter"
     return str(wanted.group_id or wanted.schedule_id)
+
+
+def describe_selection(wanted: NewCancels) -> dict[str, object]:
+    """The first request ids, or the filter, for the audit log, without values that an erasure deletes."""
+    if wanted.request_ids is not None:
+        return {"request_ids": wanted.request_ids[:MAX_AUDITED_REQUESTS]}
+    given = msgspec.to_builtins(wanted.filter) or {}
+    given |= {"replace_key": None, "user_id": uuid_of(given.get("user_id") or "")}
+    return {name: value for name, value in msgspec.to_builtins(given).items() if value is not None}
 
 
 def _cancel_error(

@@ -1,7 +1,7 @@
 """SQL that cancels notifications."""
 
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
 from uuid import UUID
 
 import asyncpg
@@ -168,16 +168,17 @@ CANCEL_MANY_TIMEOUT = 5.0
 class CancelTerms:
     """The options for cancelling notifications.
 
-    For a bulk request, `actor` is the caller and `subject` describes the selection. `only_tests` limits the
-    cancellation to test notifications, for a test API key. `replaceable` lets a paused broadcast create the
-    notifications again when it resumes. With `whole_digests`, cancelling a digest also cancels the fallbacks
-    of all notifications that it combines.
+    For a bulk request, `actor` is the caller, and `subject` and `selection` describe it in the audit log.
+    `only_tests` limits the cancellation to test notifications, for a test API key. `replaceable` lets a
+    paused broadcast create the notifications again when it resumes. With `whole_digests`, cancelling a digest
+    also cancels the fallbacks of all notifications that it combines.
     """
 
     reason: str | None
     only_tests: bool
     actor: str | None = None
     subject: str = ""
+    selection: Mapping[str, object] = field(default_factory=dict)
     replaceable: bool = False
     whole_digests: bool = True
 
@@ -295,7 +296,7 @@ class CancelStore:
         await self._states.finish(connection, endings)
         if terms.actor is not None:
             # Without the reason: it may name a person, and the audit log is never erased.
-            detail = {"cancelled": len(ids)}
+            detail = {"cancelled": len(ids), **terms.selection}
             await audit(connection, terms.actor, "notifications.cancelled", terms.subject, detail)
 
 

@@ -18,7 +18,7 @@ from tidings.contracts.withdrawals import InboxWithdrawal, WithdrawalFilter, Wit
 from tidings.gateway.access.credentials.visibility import owner_filter_for
 from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.access.outages import requiring_service
-from tidings.gateway.sending.cancel.canceller import Canceller
+from tidings.gateway.sending.cancel.canceller import Canceller, describe_selection
 from tidings.gateway.sending.cancel.store import CancelTerms
 from tidings.gateway.sending.cancel.withdrawal_store import WithdrawalStore
 from tidings.gateway.sending.digests.following import DigestReconciler
@@ -55,9 +55,7 @@ class Withdrawer:
         answer = await self._cancel(wanted, caller)
         refused = [one.id for one in answer.items if one.problem]
         digests = [] if wanted.dry_run else await self._replace_digests(matching, wanted.reason, caller)
-        withdrawn, left = await self._withdraw_messages(
-            matching, refused, caller.owner, dry_run=wanted.dry_run
-        )
+        withdrawn, left = await self._withdraw_messages(matching, refused, caller.owner, wanted)
         # Another request may just have moved matching events to a new digest.
         handled = {one.id for one in digests}
         left += answer.left + sum(one.id not in handled for one in await self.store.digests(matching))
@@ -122,14 +120,15 @@ class Withdrawer:
         return items
 
     async def _withdraw_messages(
-        self, matching: WithdrawalFilter, refused: list[UUID], actor: str, *, dry_run: bool
+        self, matching: WithdrawalFilter, refused: list[UUID], actor: str, wanted: NewCancels
     ) -> tuple[int, int]:
         """Withdraw a page of inbox messages. Returns their number, and the number of those that are left."""
         withdrawn = 0
+        request = InboxWithdrawal(actor=actor, selection=describe_selection(wanted))
         for chunk in in_chunks(refused, MAX_CANCELS):
             messages = await self.store.messages_among(matching, chunk)
-            withdrawn += (await self._call_inbox(InboxWithdrawal(actor=actor, messages=messages))).withdrawn
-        page = await self._call_inbox(InboxWithdrawal(actor=actor, filter=matching, dry_run=dry_run))
+            withdrawn += (await self._call_inbox(replace(request, messages=messages))).withdrawn
+        page = await self._call_inbox(replace(request, filter=matching, dry_run=wanted.dry_run))
         return withdrawn + page.withdrawn, page.left
 
     async def _call_inbox(self, request: InboxWithdrawal) -> WithdrawnMessages:

@@ -72,8 +72,8 @@ class SessionStore(SqlStore):
     async def end(self, session_id: UUID, *, actor: str) -> None:
         """End a session. Ending it twice is not an error."""
         async with self._database.transaction() as connection:
-            if await connection.fetchval("delete from sessions where id = $1 returning id", session_id):
-                await record(connection, actor, "session.ended", str(session_id))
+            if owner := await connection.fetchval(_END, session_id):
+                await record(connection, actor, "session.ended", str(session_id), {"owner": owner})
 
     def _session_from_row(self, row: asyncpg.Record) -> Session:
         if row["api_key_id"]:
@@ -93,6 +93,7 @@ select id, person, coalesce(owner, api_key_id::text, person) as owner, api_key_i
     secret_digest as secret, role, ends_at, scopes
 from sessions where digest = $1 and ends_at > $2
 """
+_END = "delete from sessions where id = $1 returning coalesce(owner, api_key_id::text, person)"
 # A session of an API key has the key's current permissions.
 _READ = """
 select s.id, s.person, coalesce(s.role, k.role) as role, coalesce(k.scopes, s.scopes) as scopes, k.sandbox,
