@@ -46,6 +46,12 @@ async def test_doubtful_reply_is_read_and_erased(stack, page, check, receiver):
         await expect(page.get_by_role("button", name="Remove from the list")).to_be_visible()
         entry = await anext(tidings.suppressions.find(phone=PHONE))
         assert entry.reason == "stopped"
+        await page.goto("/replies")
+        card = page.locator(".card", has_text=TEXT).first
+        link = card.get_by_role("link", name="on the suppression list")
+        await expect(link).to_have_attribute("href", f"/suppressions/{entry.id}")
+        await expect(card.get_by_role("button", name="Treat as STOP")).to_have_count(0)
+        await check()
 
         async def is_redacted():
             return await texts_for(reader) == [""]

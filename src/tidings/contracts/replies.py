@@ -56,6 +56,7 @@ class Reply(Outgoing, frozen=True, kw_only=True):
     media: list[str] | UnsetType = UNSET
     treated_as: ReplyKeyword | UnsetType = UNSET
     advertising_sender: str | UnsetType = UNSET
+    suppression_id: UUID | UnsetType = UNSET
 
 
 class Replies(Outgoing, frozen=True, kw_only=True):

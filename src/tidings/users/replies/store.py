@@ -32,7 +32,13 @@ _ADD = NamedStatement("""
     on conflict (digest) do nothing
 """)
 _PAGE = """
-    select * from replies
+    select *, (
+        select entry.id from suppressed_phones as entry
+        where entry.phone = replies.phone and (expires_at is null or expires_at > now())
+            and (reason = 'stopped' or reason = 'unsubscribe' and advertising_sender is not null)
+        order by reason limit 1
+    ) as suppression_id
+    from replies
     where deleted_at is null and ($1::text is null or phone = $1) and ($2::uuid is null or id < $2)
     order by id desc limit $3
 """
