@@ -6,10 +6,13 @@ from uuid import uuid4
 import pytest
 from playwright.async_api import expect
 
+from console.conftest import start_session
 from tidings.client.sdk import Tidings
 from tidings.console.schedules.words import recurrence_of
 from tidings.contracts.codes import Channel
+from tidings.contracts.keys import NewApiKey
 from tidings.contracts.schedules import NewSchedule, RecurringNotification, Schedule, ScheduleStatus
+from tidings.contracts.scopes import Role
 from tidings.contracts.users import NewUser
 from tidings.kit.ids import new_id, now
 
@@ -93,3 +96,36 @@ async def test_stopping_a_weekly_report(stack, page, check):
     await page.get_by_role("row").filter(has_text=name).wait_for()
     await page.goto(f"/audit-log?subject={schedule.id}")
     await page.get_by_role("cell", name="ended the schedule").wait_for()
+
+
+async def test_operator_finds_the_schedules_of_a_user(stack, page, check):
+    """An operator sees the application's schedule on the user's page and in the list, and can pause it."""
+    name = f"Report {uuid4().hex[:8]}"
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        ada = await tidings.users.add(NewUser(email=f"{uuid4().hex}@example.com"))
+        notification = RecurringNotification(
+            channel=Channel.EMAIL,
+            user_id=str(ada.id),
+            template_id="welcome",
+            variables={"name": "Ada", "link": "https://example.com/start"},
+        )
+        start = (now() + timedelta(days=7)).replace(tzinfo=None)
+        await tidings.schedules.create(
+            NewSchedule(
+                name=name,
+                rrule="FREQ=WEEKLY",
+                start_at_local=start,
+                time_zone="UTC",
+                notification=notification,
+            )
+        )
+        key = await tidings.api_keys.create(NewApiKey(name=name, role=Role.OPERATOR))
+    await page.context.clear_cookies()
+    await start_session(page.context, key.key)
+    for path in ("/schedules", f"/people/{ada.id}"):
+        await page.goto(path)
+        await expect(page.get_by_role("main").get_by_role("link", name=name)).to_be_visible()
+    await check()
+    await page.get_by_role("main").get_by_role("link", name=name).click()
+    await page.get_by_role("button", name="Pause").click()
+    await page.get_by_role("button", name="Resume").wait_for()

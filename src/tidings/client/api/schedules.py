@@ -24,11 +24,23 @@ class SchedulesClient(HttpClient):
         return await self._http.read(Schedule, f"{PATH}/{schedule_id}")
 
     def find(
-        self, *, status: ScheduleStatus | None = None, template_id: str | None = None
+        self,
+        *,
+        status: ScheduleStatus | None = None,
+        template_id: str | None = None,
+        user_id: str | None = None,
+        all_keys: bool = False,
     ) -> Listing[Schedule, Schedules]:
-        """The API key's own schedules, newest first; with the scope `*`, all schedules."""
+        """The API key's own schedules, newest first; with `all_keys` or the scope `*`, all schedules."""
         return each(
-            self._http, Schedules, PATH, lambda page: page.schedules, status=status, template_id=template_id
+            self._http,
+            Schedules,
+            PATH,
+            lambda page: page.schedules,
+            status=status,
+            template_id=template_id,
+            user_id=user_id,
+            all_keys=all_keys or None,
         )
 
     async def pause(self, schedule_id: UUID) -> Schedule:

@@ -18,6 +18,7 @@ from tidings.console.layout.submitting import Rejection, optional, or_none, subm
 from tidings.console.layout.words import MARKS, asked_for
 from tidings.console.people.person import read_person
 from tidings.console.people.preference_rows import digests_of
+from tidings.console.schedules.words import describe_schedule
 from tidings.contracts.codes import Channel
 from tidings.contracts.inboxes import InboxPage, Selection
 from tidings.contracts.notifications import Notifications
@@ -27,6 +28,7 @@ from tidings.kit.http.routes import Routes
 MAX_FOUND: Final = 100
 MAX_CHARACTERS: Final = 254
 BROADCASTS: Final = 5
+SCHEDULES: Final = 5
 
 MAX_TOPICS: Final = 3
 
@@ -91,6 +93,9 @@ async def person(
             _fetch_notifications(context, user_id, wanted, cursor=cursor),
             _topics_of(context, UUID(user_id)),
             optional(context.tidings.broadcasts.find(user_id=UUID(user_id)).page(limit=BROADCASTS), None),
+            optional(
+                context.tidings.schedules.find(user_id=user_id, all_keys=True).page(limit=SCHEDULES), None
+            ),
         )
         found = await or_none(asking, only={"unknown_user"})
     if found is None:
@@ -98,7 +103,7 @@ async def person(
         if own and own.users:
             return redirect(address_of(f"/people/{own.users[0].id}", **asked))
         return context.render("people/unknown.html", status=404, user_id=user_id)
-    known, sent, topics, recent = found
+    known, sent, topics, recent, schedules = found
     if known.user.id != UUID(user_id):  # The user was merged into another one.
         return redirect(address_of(known.path, **asked))
     path = f"/people/{user_id}"
@@ -108,6 +113,8 @@ async def person(
         sent=sent.notifications,
         topics=topics,
         broadcasts=[shown(one) for one in recent.broadcasts if one.recipient] if recent else [],
+        schedules=[describe_schedule(one) for one in schedules.schedules] if schedules else [],
+        more_schedules=schedules and schedules.next_cursor,
         outcomes=OUTCOMES,
         why=why,
         digests=digests_of(known.user, known.categories),

@@ -12,8 +12,8 @@ from tidings.console.layout.people import names_of
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.layout.words import indented
-from tidings.console.schedules.words import STATES, recurrence_of, title_of
-from tidings.contracts.schedules import Schedule, ScheduleStatus
+from tidings.console.schedules.words import STATES, describe_schedule
+from tidings.contracts.schedules import ScheduleStatus
 from tidings.kit.http.routes import Routes
 
 REFUSED: Final = {"schedule_ended", "no_occurrence", "unknown_user"}
@@ -24,19 +24,23 @@ routes = Routes("/schedules")
 
 @routes.get()
 async def schedules(
-    context: SignedIn, status: FromQuery[str] = "", cursor: FromQuery[str] = ""
+    context: SignedIn, status: FromQuery[str] = "", user_id: FromQuery[str] = "", cursor: FromQuery[str] = ""
 ) -> Response[str]:
-    """All schedules, or those in one state, newest first."""
+    """All schedules, or those in one state or of one user, newest first."""
     wanted = ScheduleStatus(status) if status in set(ScheduleStatus) else None
-    page = await context.tidings.schedules.find(status=wanted).page(cursor=cursor or None)
+    page = await context.tidings.schedules.find(status=wanted, user_id=user_id or None, all_keys=True).page(
+        cursor=cursor or None
+    )
     found = page.schedules
     return context.render(
         "schedules/list.html",
-        found=[_describe_schedule(one) for one in found],
+        found=[describe_schedule(one) for one in found],
         names=await names_of(context, (one.notification.user_id or "" for one in found)),
         states=[{"status": state.value, "word": label.word} for state, label in STATES.items()],
         chosen=wanted or "",
-        older=page.next_cursor and address_of("/schedules", status=wanted, cursor=page.next_cursor),
+        user_id=user_id,
+        older=page.next_cursor
+        and address_of("/schedules", status=wanted, user_id=user_id, cursor=page.next_cursor),
     )
 
 
@@ -68,19 +72,10 @@ async def _render_schedule_page(
     return context.render(
         "schedules/one.html",
         status=409 if fault else 200,
-        **_describe_schedule(schedule),
+        **describe_schedule(schedule),
         names=await names_of(context, [schedule.notification.user_id or ""]),
         path_of=f"/schedules/{schedule_id}",
         over=schedule.status is ScheduleStatus.ENDED,
         variables=indented(schedule.notification.variables),
         fault=fault,
     )
-
-
-def _describe_schedule(schedule: Schedule) -> dict[str, Any]:
-    return {
-        "schedule": schedule,
-        "title": title_of(schedule),
-        "recurrence": recurrence_of(schedule),
-        "state": STATES[schedule.status],
-    }

@@ -123,3 +123,13 @@ def _describe_end(parts: Mapping[str, str]) -> str:
 
 def _parse_numbers(text: str) -> list[int]:
     return sorted(int(number) for number in text.split(",") if number)
+
+
+def describe_schedule(schedule: Schedule) -> dict[str, object]:
+    """A schedule with the words that pages show for it."""
+    return {
+        "schedule": schedule,
+        "title": title_of(schedule),
+        "recurrence": recurrence_of(schedule),
+        "state": STATES[schedule.status],
+    }

@@ -74,7 +74,7 @@ async def _fetch_destinations(context: RequestContext) -> list[Destination]:
         first(tidings.authoring.find(), "templates", Scope.TEMPLATES_READ),
         first(tidings.authoring.find_partials(), "partials", Scope.TEMPLATES_READ),
         first(tidings.broadcasts.find(), "broadcasts", Scope.NOTIFICATIONS_READ),
-        first(tidings.schedules.find(), "schedules", Scope.NOTIFICATIONS_READ),
+        first(tidings.schedules.find(all_keys=True), "schedules", Scope.NOTIFICATIONS_READ),
         first(tidings.categories.find(), "categories", Scope.USERS_READ),
         first(tidings.audiences.find(), "audiences", Scope.USERS_READ),
         first(tidings.senders.find(), "senders", Scope.USERS_READ),

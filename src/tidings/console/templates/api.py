@@ -193,9 +193,9 @@ async def _template_use(context: RequestContext, template_id: str) -> dict[str, 
         return None
     results, schedules = await gather(
         summary_of(context, ResultSplit.TEMPLATE_ID, template_id),
-        context.tidings.schedules.find(status=ScheduleStatus.ACTIVE, template_id=template_id).page(
-            limit=SHOWN_SCHEDULES
-        ),
+        context.tidings.schedules.find(
+            status=ScheduleStatus.ACTIVE, template_id=template_id, all_keys=True
+        ).page(limit=SHOWN_SCHEDULES),
     )
     return {
         "results": results,

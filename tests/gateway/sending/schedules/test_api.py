@@ -17,6 +17,7 @@ from gateway.sending.spared import after_updates, unchanged
 from support.locks import until_waiting
 from support.ports import free_port
 from support.world import World, fresh_address
+from tidings.contracts.secrets import HIDDEN
 from tidings.gateway.sending.schedules.store import MAX_SCHEDULES
 
 SCOPES = ("notifications:read", "notifications:write")
@@ -148,13 +149,32 @@ async def test_listing_schedules(
 async def test_schedules_belong_to_the_api_key(
     gateway: httpx.AsyncClient, add: Add, admin: asyncpg.Connection
 ) -> None:
-    """A key without the scope `*` can neither see nor change the schedules of another key."""
+    """A key that cannot read notifications cannot change the schedules of another key."""
     path = f"/v1/schedules/{(await add())['id']}"
-    headers = {"Authorization": f"Bearer {await add_key(admin, *SCOPES)}"}
-    for method, end in (("GET", ""), ("POST", "/pause"), ("POST", "/resume"), ("DELETE", "")):
+    headers = {"Authorization": f"Bearer {await add_key(admin, 'notifications:write')}"}
+    for method, end in (("POST", "/pause"), ("POST", "/resume"), ("DELETE", "")):
         response = await gateway.request(method, path + end, headers=headers)
         assert (response.status_code, response.json()["code"]) == (404, "unknown_schedule")
     assert (await gateway.get(path)).json()["status"] == "active"
+
+
+async def test_key_that_can_cancel_notifications_can_end_schedules(gateway, add, admin):
+    """It finds another key's schedule by its user and ends it, but lists it only if it asks for all keys."""
+    added = await add()
+    headers = {"Authorization": f"Bearer {await add_key(admin, *SCOPES)}"}
+
+    async def find(**params):
+        response = await gateway.get("/v1/schedules", params=params, headers=headers)
+        return [one["id"] for one in response.raise_for_status().json()["schedules"]]
+
+    user_id = added["notification"]["user_id"]
+    assert await find() == await find(user_id=user_id) == await find(user_id="nobody", all_keys=True) == []
+    assert added["id"] in await find(user_id=user_id, all_keys=True)
+    path = f"/v1/schedules/{added['id']}"
+    paused = (await gateway.post(f"{path}/pause", headers=headers)).json()
+    assert (paused["status"], set(paused["notification"]["variables"].values())) == ("paused", {HIDDEN})
+    (await gateway.delete(path, headers=headers)).raise_for_status()
+    assert (await gateway.get(path)).json()["status"] == "ended"
 
 
 async def test_pausing_and_resuming(gateway: httpx.AsyncClient, add: Add, admin: asyncpg.Connection) -> None:

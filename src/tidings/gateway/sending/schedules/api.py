@@ -19,6 +19,8 @@ from tidings.contracts.schedules import (
 )
 from tidings.contracts.scopes import Scope
 from tidings.gateway.access.credentials.visibility import owner_filter_for
+from tidings.gateway.history.search.filters import TEXT
+from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIdResolver
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.schedules import examples
 from tidings.gateway.sending.schedules.planner import SchedulePlanner
@@ -32,7 +34,7 @@ from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 
 SCHEDULE = Resource("schedule", code="unknown_schedule")
-UNKNOWN = "`unknown_schedule`: The schedule does not exist or belongs to another API key"
+UNKNOWN = "`unknown_schedule`: The schedule does not exist or is not visible to your API key"
 ENDED = "`schedule_ended`"
 DOWN = "`database_unavailable`"
 SERVICE_DOWN = (
@@ -53,6 +55,13 @@ OfTemplate = Annotated[
     str | None,
     QueryParameter(pattern=r"^[^\x00]{1,100}(?!\n)$", description="Only schedules with this template"),
 ]
+OfUser = Annotated[
+    str | None,
+    QueryParameter(
+        pattern=TEXT, description="Only schedules for the user with this `id`, `external_id` or address"
+    ),
+]
+AllKeys = Annotated[bool, QueryParameter(description="Also list the schedules of other API keys")]
 InState = Annotated[ScheduleStatus | None, QueryParameter(description="Only schedules in this state")]
 
 
@@ -95,23 +104,31 @@ async def add_schedule(
 @routes.get(
     summary="List schedules, newest first",
     operation_class=example_of(response_body=examples.SCHEDULES),
-    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
+    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`", 503: UNAVAILABLE},
 )
 async def list_schedules(
     *,
     request: AuthenticatedRequest,
     schedules: Store,
     planner: Planning,
+    user_ids: NamedDependency[UserIdResolver],
     status: InState = None,
     template_id: OfTemplate = None,
+    user_id: OfUser = None,
+    all_keys: AllKeys = False,
     cursor: Cursor = None,
     limit: PageSize = 50,
 ) -> Schedules:
-    """Lists the schedules of your API key with their next times. The scope `*` lists all schedules."""
-    owner = owner_filter_for(request.user)
+    """Lists the schedules of your API key with their next times.
+
+    With `all_keys` or the scope `*`, a live key lists all schedules.
+    """
+    owner = owner_filter_for(request.user, Scope.NOTIFICATIONS_READ if all_keys else Scope.EVERYTHING)
+    if user_id is not None:
+        user_id = await user_ids.find_for_filter(user_id) or user_id
     before = position_of(cursor)
     found = await schedules.page(
-        owner, status=status, template_id=template_id, before=before, limit=limit + 1
+        owner, status=status, template_id=template_id, user_id=user_id, before=before, limit=limit + 1
     )
     page, next_cursor = page_of(found, limit)
     shown = await asyncio.gather(*(planner.without_secrets(one, request.user) for one in page))
@@ -206,7 +223,9 @@ async def _require_schedule(principal: Principal, store: ScheduleStore, schedule
     """The schedule that a path names.
 
     Raises:
-        NotFound: it does not exist, or belongs to another API key.
+        NotFound: it does not exist, or belongs to an API key whose notifications the caller cannot see.
     """
-    found = await store.find(SCHEDULE.id_of(schedule_id), owner_filter_for(principal))
+    found = await store.find(
+        SCHEDULE.id_of(schedule_id), owner_filter_for(principal, Scope.NOTIFICATIONS_READ)
+    )
     return SCHEDULE.found(found, schedule_id)

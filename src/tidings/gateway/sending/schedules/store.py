@@ -22,7 +22,7 @@ from tidings.gateway.sending.schedules.rule import parse_rule
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.audit.store import record_all
-from tidings.kit.ids import new_id, now, spellings_of
+from tidings.kit.ids import new_id, now, spellings_of, uuid_of
 from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.parameters import NamedStatement
 from tidings.kit.postgres.stores import SqlStore
@@ -114,17 +114,27 @@ class ScheduleStore(SqlStore):
         template_id: str | None,
         before: UUID | None,
         limit: int,
+        user_id: str | None = None,
     ) -> list[StoredSchedule]:
         """A page of schedules, newest first, starting after `before`."""
-        rows = await self._database.fetch(_PAGE, owner, status, before, limit, template_id)
+        values = (owner, status, before, limit, template_id)
+        if user_id is None:
+            rows = await self._database.fetch(_PAGE, *values)
+        else:
+            rows = await self._database.fetch(_PAGE_OF_USER, *values, await self._read_user_names(user_id))
         return [_schedule_from_row(row) for row in rows]
 
     async def of_user(self, user_id: UUID, *, only_tests: bool) -> list[StoredSchedule]:
         """The schedules of all owners for one recipient, oldest first."""
-        user_ids = [user_id, *map(UUID, await read_other_ids(self._database, str(user_id)))]
-        names = [name for one in user_ids for name in spellings_of(one)]
-        rows = await self._database.fetch(_READ_OF_USER, names, only_tests)
+        rows = await self._database.fetch(
+            _READ_OF_USER, await self._read_user_names(str(user_id)), only_tests
+        )
         return [_schedule_from_row(row) for row in rows]
+
+    async def _read_user_names(self, user_id: str) -> list[str]:
+        """All forms of a user's id that a schedule may have, including the ids of merged users."""
+        user_ids = map(uuid_of, [user_id, *await read_other_ids(self._database, user_id)])
+        return [name for one in user_ids if one for name in spellings_of(one)]
 
     async def find(self, schedule_id: UUID, owner: str | None) -> StoredSchedule | None:
         """A schedule, if it exists."""
@@ -247,11 +257,16 @@ select $id, $owner, $sandbox, $name, $rrule, $start_at_local, $time_zone, $notif
 where (select count(*) from schedules where owner = $owner and status <> 'ended') < $max_schedules
 returning {_SHOWN}
 """)
-_PAGE = f"""
-select {_SHOWN} from schedules
+_PAGE_FILTER = f"""
 where ($1::text is null or owner = $1) and ($2::text is null or status = $2) and ($3::uuid is null or id < $3)
   and ($5::text is null or coalesce(notification ->> 'template_id', '{INLINE_ID}') = $5)
-order by id desc limit $4
+"""
+_PAGE = f"select {_SHOWN} from schedules {_PAGE_FILTER} order by id desc limit $4"
+# With `offset`, PostgreSQL does not read all schedules in their order to find the user's.
+_PAGE_OF_USER = f"""
+select {_SHOWN}
+from (select * from schedules where notification ->> 'user_id' = any($6::text[]) offset 0) as own
+{_PAGE_FILTER} order by id desc limit $4
 """
 _READ = f"select {_SHOWN} from schedules where id = $1 and ($2::text is null or owner = $2)"
 _LOCK_RECIPIENT = "select pg_advisory_xact_lock(hashtext(current_schema || '.schedules'), hashtext($1))"
