@@ -51,7 +51,7 @@ async def test_life_of_an_api_key(page, stack, tidings, check):
     assert await page.locator("#secret").inner_text() != first
     await page.get_by_role("link", name="Permissions of this key").click()
     await page.get_by_text("Revoke key…").click()
-    await page.get_by_role("button", name=f"Revoke {name}").click()
+    await page.get_by_role("button", name="Revoke this key").click()
     await page.get_by_text("This key was revoked").wait_for()
     await check()
     key = await tidings.api_keys.read(UUID(page.url.rpartition("/")[2]))
@@ -132,7 +132,7 @@ async def test_stopping_the_work_of_a_key(page, tidings, receiver, check, is_lat
     await page.get_by_role("link", name="1 callback endpoint").wait_for()
     await page.get_by_text("Revoke key…").click()
     await page.get_by_label("Also stop all its work").set_checked(not is_later)
-    await page.get_by_role("button", name="Revoke leaked").click()
+    await page.get_by_role("button", name="Revoke this key").click()
     await page.get_by_text("This key was revoked").wait_for()
     if is_later:
         await page.get_by_text("This work continues, although").wait_for()

@@ -38,7 +38,8 @@ async def test_unblocking_an_address(stack, page, check):
         await expect(page.get_by_text("Enter a reason")).to_be_visible()
         await page.get_by_label("Reason").fill("The mailbox works again")
         await page.get_by_role("button", name="Remove from the list").click()
-        await expect(page.get_by_text("is not on the suppression list")).to_be_visible()
+        await expect(page.get_by_text("The entry was removed.")).to_be_visible()
+        assert (await page.reload()).status == 200
         await check()
         assert await is_suppressed() == []
         entry = await anext(tidings.audit_log.find("users", action="suppression.removed"))
@@ -49,14 +50,14 @@ async def test_adding_an_address(stack, page):
     """An invalid address has its error beside the field, and the typed text stays."""
     await page.goto("/suppressions")
     await page.get_by_role("link", name="Add entry").click()
-    await page.get_by_label("Email address, phone number or device token").fill("Ada Lovelace")
+    await page.get_by_label("Email address or phone number").fill("wanda at example dot com")
     await page.get_by_role("button", name="Add to the list").click()
     await expect(page.locator(".field .fault")).to_contain_text("Enter an email address")
-    await page.get_by_label("Email address, phone number or device token").fill("ada@nowhere@")
+    await page.get_by_label("Email address or phone number").fill("ada@nowhere@")
     await page.get_by_label("Explanation").fill("Her lawyer")
     await page.get_by_role("button", name="Add to the list").click()
     await expect(page.locator(".field .fault")).not_to_contain_text("Enter an email address")
-    await page.get_by_label("Email address, phone number or device token").fill("added@example.com")
+    await page.get_by_label("Email address or phone number").fill("added@example.com")
     await page.get_by_role("button", name="Add to the list").click()
     await expect(page.get_by_role("heading", name="added@example.com")).to_be_visible()
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:

@@ -86,7 +86,7 @@ async def test_editing_publishing_and_rolling_back_a_template(page, stack, autho
         await check()
         await page.get_by_role("button", name="Publish version").click()
         await page.get_by_role("listitem").filter(has_text=note).wait_for()
-    await page.get_by_text("Not used in the last seven days").wait_for()
+    await page.get_by_text("No results in the last seven days").wait_for()
     assert (await authoring.template(name)).value.content["en"].email.subject == "Hi"
 
     await check()

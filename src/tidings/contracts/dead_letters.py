@@ -52,6 +52,7 @@ class DeadLetterFilter(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     since: datetime | None = None
     until: datetime | None = None
     replayed: bool | None = None
+    redacted: bool | None = None
 
 
 class DeadLetter(Outgoing, frozen=True, kw_only=True):

@@ -52,9 +52,10 @@ class ExplainedStep(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
 class Explanation(Outgoing, frozen=True, kw_only=True):
     """The decisions that led to a notification's state.
 
-    `waits_for` and `until` are included while it is waiting. `replays` are the notifications that repeat it.
-    `group_id` is the id of the first notification of a request with several channels or people. `digest_id`
-    is the digest that it went into; `summary` and `advice` then describe the outcome of that digest.
+    `waits_for` and `until` are included while it is waiting. `replays` are the notifications that repeat it
+    or one of its repeats. `group_id` is the id of the first notification of a request with several channels
+    or people. `digest_id` is the digest that it went into; `summary` and `advice` then describe the outcome
+    of that digest.
     """
 
     id: UUID

@@ -164,7 +164,7 @@ async def test_unblocking_a_persons_address(tidings, page, visit, ada):
     await page.get_by_role("link", name="on the suppression list").click()
     await page.get_by_label("Reason").fill("The mailbox works again")
     await page.get_by_role("button", name="Remove from the list").click()
-    await expect(page.get_by_text("is not on the suppression list")).to_be_visible()
+    await expect(page.get_by_text("The entry was removed.")).to_be_visible()
     await visit.took(at_most=3)
 
 

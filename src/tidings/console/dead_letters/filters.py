@@ -17,7 +17,8 @@ from tidings.kit.ids import now
 
 PLAIN: Final = ("group", "reason", "template_id", "provider", "channel")
 TIMES: Final = ("since", "until")
-FIELDS: Final = (*PLAIN, "person", *TIMES, "replayed")
+FLAGS: Final = ("replayed", "redacted")
+FIELDS: Final = (*PLAIN, "person", *TIMES, *FLAGS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,8 +56,7 @@ async def read_filter(context: RequestContext, asked: Mapping[str, str]) -> Chos
         for name in TIMES:
             if name in typed:
                 times[name] = _parse_time(typed[name], context)
-        if "replayed" in typed:
-            values["replayed"] = typed["replayed"] == "yes"
+        values |= {name: typed[name] == "yes" for name in FLAGS if name in typed}
         if "person" in typed:
             # From here on, their id names the person, so that no address becomes part of a page's address.
             values["user_id"] = typed["person"] = await _resolve_user_id(context, typed["person"])

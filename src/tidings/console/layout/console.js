@@ -354,5 +354,30 @@ function follow() {
   }
 }
 document.addEventListener("visibilitychange", follow);
+
+/** Back shows a form as it was left. A filter that is posted is in no address, so the tab keeps it. */
+const postedFilter = document.querySelector("form.chips[method=post]"), FILTER = `filter ${location.pathname}`;
+addEventListener("pagehide", () => {
+  if (!postedFilter || location.search || !sessionStorage.getItem("person")) return;  // signing out clears the storage
+  sessionStorage.setItem(FILTER, JSON.stringify([...new FormData(postedFilter)]));
+});
+addEventListener("pageshow", ({ persisted }) => {
+  if (persisted || performance.getEntriesByType("navigation")[0]?.type !== "back_forward") return;
+  const kept = postedFilter && !location.search && JSON.parse(sessionStorage.getItem(FILTER));
+  if (kept?.some?.(([, value]) => value)) {
+    const values = new Map(kept);
+    for (const field of postedFilter.elements) {
+      if (field.type === "checkbox") field.checked = values.has(field.name);
+      else field.value = values.get(field.name) ?? "";
+    }
+    postedFilter.requestSubmit();
+  }
+  // The browser restores a choice, but not the fields that belong to it.
+  setTimeout(() => {
+    const choice = [...document.querySelectorAll("#sending [data-press]")].find(({ value }) => value);
+    choice?.dispatchEvent(new Event("input", { bubbles: true }));
+  });
+});
+
 begin(document);
 offerTyped(resumable());

@@ -51,7 +51,7 @@ class RemedyPage(NamedTuple):
     words: str
 
 
-_BLOCKED: Final = RemedyPage("/suppressions/of/{person}", "See why the address is suppressed")
+_BLOCKED: Final = RemedyPage("/suppressions/for/{notification}", "See why the address is suppressed")
 _ADDRESS: Final = RemedyPage("/people/{person}/details", "Change the address")
 _WISHES: Final = RemedyPage("/people/{person}/preferences", "Check their preferences")
 _PROVIDERS: Final = RemedyPage("/providers", "Check the providers")
@@ -83,7 +83,8 @@ def remedy(one: Notification, explained: Explanation, recipient: User | None) ->
     reason = explained.reason or one.reason
     known = _BY_REASON.get(reason) if reason else None
     if known is not None and (recipient is not None or known is _PROVIDERS):
-        return RemedyPage(known.path.format(person=recipient.id if recipient else ""), known.words)
+        path = known.path.format(person=recipient.id if recipient else "", notification=one.id)
+        return RemedyPage(path, known.words)
     if explained.dead_letter_id is not None:
         return RemedyPage(f"/dead-letters/{explained.dead_letter_id}", "Fix and replay it")
     return None
@@ -211,7 +212,7 @@ async def _fetch_content(
 
 
 async def _fetch_latest_repeat(context: RequestContext, found: Explanation) -> Notification | None:
-    """The last notification that repeats this one. Its state is what support needs to know."""
+    """The newest repeat, which may repeat another one. Its state is what support needs to know."""
     if not found.replays:
         return None
     return await or_none(context.tidings.notifications.read(max(found.replays)))

@@ -47,9 +47,10 @@ async def _check_providers(context: RequestContext) -> Iterable[attention.Attent
 async def _dead_letters(context: RequestContext) -> Iterable[attention.AttentionItem]:
     since = (now() - LETTERS_OF).replace(second=0, microsecond=0)
     found = await context.tidings.dead_letters.groups(
-        DeadLetterFilter(since=since, replayed=False), limit=GROUPS
+        DeadLetterFilter(since=since, replayed=False, redacted=False), limit=GROUPS
     )
-    return attention.of_dead_letters(found, {"replayed": "no", "since": format_time(since)}, most=MAX_CAUSES)
+    typed = {"replayed": "no", "redacted": "no", "since": format_time(since)}
+    return attention.of_dead_letters(found, typed, most=MAX_CAUSES)
 
 
 async def _check_endpoints(context: RequestContext) -> Iterable[attention.AttentionItem]:

@@ -13,7 +13,13 @@ from tidings.console.layout.pages import HEADERS, redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.people import preference_rows
-from tidings.console.people.details import change_in, check_confirmations, describe_effects, fields_of
+from tidings.console.people.details import (
+    change_in,
+    check_confirmations,
+    describe_effects,
+    describe_shared_addresses,
+    fields_of,
+)
 from tidings.console.people.names import PARTS
 from tidings.console.people.person import read_person
 from tidings.contracts.scopes import Scope
@@ -93,7 +99,7 @@ async def change_details(user_id: PersonId, context: SignedIn) -> Response[Any]:
     if isinstance(saved, Rejection):
         faults = saved.faults(lambda path: path.partition(".")[0].removeprefix("$"))
         return await _render_details_form(user_id, context, form=form, faults=faults)
-    if effects := describe_effects(form, *saved):
+    if effects := describe_effects(form, *saved) + await describe_shared_addresses(context, form, saved[0]):
         # They can contain names, which must not be in the address of a page.
         has_parts = any(form.text(part) for part in PARTS)
         return await _render_details_form(

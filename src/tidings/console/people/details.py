@@ -6,7 +6,10 @@ from typing import Any, Final
 import msgspec
 
 from tidings.console.layout.forms import Form
-from tidings.console.layout.words import indented
+from tidings.console.layout.people import people_known_as
+from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.submitting import optional
+from tidings.console.layout.words import indented, listed
 from tidings.console.people import names
 from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.users import User, UserPatch
@@ -77,6 +80,19 @@ def describe_effects(form: Form, saved: User, warnings: list[RequestWarning]) ->
         sentences.append(_UNCONFIRMED_CHANGE)
     described = {"name_part_removed", "new_address_unconfirmed"}
     return sentences + [one.message for one in warnings if one.code not in described]
+
+
+async def describe_shared_addresses(context: RequestContext, form: Form, saved: User) -> list[str]:
+    """A sentence for each changed address that another account has too. The page always names guests."""
+    were = _read_text_fields(form, "_was")
+    sentences = []
+    for kind, address in saved.addresses.items():
+        if address == were[kind.name]:
+            continue
+        found = await optional(people_known_as(context.tidings, address), [])
+        if others := [one.name or one.external_id for one in found if one.external_id and one.id != saved.id]:
+            sentences.append(f"This {kind.noun} is also that of {listed(others)}. Check that it is right")
+    return sentences
 
 
 def difference(old: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Any]:

@@ -18,6 +18,7 @@ from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, optional, submit
 from tidings.console.search.destinations import Destination, DestinationFinder
 from tidings.console.search.lookups import SearchResults, address_in, ids_in, is_correlation_id, look_up
+from tidings.console.suppressions.words import describe_effect
 from tidings.contracts.scopes import Scope
 from tidings.contracts.subjects import SubjectMatches, SubjectSearch
 from tidings.contracts.users import User
@@ -82,6 +83,7 @@ async def _show_results(
         "search/search.html",
         search=text,
         found=found,
+        describe_effect=describe_effect,
         destinations=destinations,
         recipients=await people_with(
             context, (one.user_id for one in (*found.notifications, *found.by_subject))

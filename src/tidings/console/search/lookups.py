@@ -45,6 +45,8 @@ class SearchResults:
     away: Sequence[str] = ()
     """The kinds that could not be searched."""
     subjects: SubjectMatches | None = None
+    at_former_address: bool = False
+    """Whether the people were found by an address that they no longer have."""
 
     @property
     def by_subject(self) -> Sequence[Notification]:
@@ -59,7 +61,11 @@ class SearchResults:
             *(f"/notifications/{one.id}" for one in self.notifications),
             *(f"/dead-letters/{one.id}" for one in self.dead_letters),
         ]
-        return paths[0] if len(paths) == 1 and not (self.away or self.by_subject) else None
+        return (
+            paths[0]
+            if len(paths) == 1 and not (self.away or self.by_subject or self.at_former_address)
+            else None
+        )
 
     def __bool__(self) -> bool:
         records = (self.people, self.notifications, self.dead_letters, self.suppressions, self.changes)
@@ -104,8 +110,9 @@ async def look_up(context: RequestContext, text: str) -> SearchResults:
     people = await ask("users", _search_people(context, text))
     if any(_is_exactly(text, one) for one in people):
         return SearchResults(people=people, away=away)
+    is_former = bool(people) and all(_is_former_address(text, one) for one in people)
     # The other searches put the text into a URL, so they are left out if it is the name of a known person.
-    if people and (_NAME.search(text) or is_phone(text)):
+    if people and not is_former and (_NAME.search(text) or is_phone(text)):
         return SearchResults(
             people=people, away=away, subjects=await attempt("subjects", _search_subjects(context, text))
         )
@@ -116,7 +123,16 @@ async def look_up(context: RequestContext, text: str) -> SearchResults:
         ask("the audit log", _search_audit_log(context, text)),
         attempt("subjects", _search_subjects(context, text)),
     )
-    return SearchResults(people, notifications, dead_letters, suppressions, changes, away, subjects)
+    return SearchResults(
+        people, notifications, dead_letters, suppressions, changes, away, subjects, is_former
+    )
+
+
+def _is_former_address(text: str, user: User) -> bool:
+    """Whether the text is an email address, and nothing that the person has now begins with it."""
+    address = address_in(text)
+    present = (user.email, user.name, user.external_id)
+    return address is not None and not any(_is_same(address, one and one[: len(address)]) for one in present)
 
 
 def _is_exactly(text: str, user: User) -> bool:

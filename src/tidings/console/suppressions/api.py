@@ -17,8 +17,8 @@ from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import people_known_as
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import INVALID_FIELDS, Rejection, or_none, submit
-from tidings.console.suppressions.words import STANDINGS, words_of_exception, words_of_source
-from tidings.contracts.channels import SINGLE_FIELDS, kind_of
+from tidings.console.suppressions.words import STANDINGS, describe_effect, words_of_exception, words_of_source
+from tidings.contracts.channels import CHANNELS, SINGLE_FIELDS, kind_of
 from tidings.contracts.notifications import Notification
 from tidings.contracts.push import DEVICE
 from tidings.contracts.scopes import Scope
@@ -27,11 +27,9 @@ from tidings.kit.http.routes import Routes
 
 ENTRIES: Final = 50
 LONGEST_REASON: Final = 500
-SHORTEST_TOKEN: Final = 20
-"""The device tokens of all push services are longer, so a shorter text is a mistake."""
 REPORTED: Final = {SuppressionReason.HARD_BOUNCE, SuppressionReason.STOPPED}
 """Reasons that only providers and recipients can give."""
-FIELDS: Final = {"expires_at": "until", "source": "source"}
+FIELDS: Final = {"expires_at": "until", "source": "source", "token": "token"}
 """The names in the form for the fields of the request. All other errors are about the address."""
 ADDABLE: Final = [str(reason) for reason in SuppressionReason if reason not in REPORTED]
 
@@ -56,12 +54,16 @@ async def suppression_of(
 ) -> Response[Any]:
     """Open the entry of a person's address, or of their phone with `field=phone`."""
     user = await context.tidings.users.read(user_id)
-    address = (getattr(user, field) if field in SINGLE_FIELDS else user.email) or ""
-    if address:
-        found = await context.tidings.suppressions.find(**_build_search_filter(address)).page(limit=1)
-        if found.suppressions:
-            return redirect(f"/suppressions/{found.suppressions[0].id}")
-    return await _render_matching_entries(context, {"email": address})
+    return await _open_entry(context, getattr(user, field) if field in SINGLE_FIELDS else user.email)
+
+
+@routes.get("/for/{notification_id:uuid}")
+async def suppression_for(notification_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
+    """Open the entry of the address that a notification used, which its user may have replaced since."""
+    one = await context.tidings.notifications.read(notification_id)
+    if CHANNELS[one.channel].single_kind is None or not (one.recipient and one.recipient.address):
+        return redirect(f"/people/{one.user_id}")
+    return await _open_entry(context, one.recipient.address)
 
 
 @routes.get("/add")
@@ -77,13 +79,14 @@ async def add(context: SignedIn) -> Response[Any]:
     form = context.form
     if form.text("do") == "fill":
         return _render_add_form(context, form)
-    text = form.text("address").strip()
+    address = form.text("address").strip()
+    token = form.text("token").strip()
     day = form.text("until")
     reason = form.text("reason")
-    if len(text) < SHORTEST_TOKEN and kind_of(text) is None:
-        return _render_add_form(
-            context, form, {"address": "Enter an email address, a phone number or a device token"}
-        )
+    if address and token:
+        return _render_add_form(context, form, {"token": "Enter an address or a device token, not both"})
+    if not token and kind_of(address) is None:
+        return _render_add_form(context, form, {"address": "Enter an email address or a phone number"})
     try:
         until = datetime.combine(datetime.fromisoformat(day), time.max, context.zone) if day else None
     except ValueError:
@@ -91,7 +94,7 @@ async def add(context: SignedIn) -> Response[Any]:
             context, form, {"until": "Enter a day such as 2026-01-31, or leave the field empty"}
         )
     new = NewSuppression(
-        **_build_search_filter(text),
+        **({"token": token} if token else _build_search_filter(address)),
         reason=SuppressionReason(reason if reason in ADDABLE else SuppressionReason.MANUAL),
         source=form.text("source").strip()[:LONGEST_REASON] or f"{context.session.person}, in the console",
         expires_at=until,
@@ -118,7 +121,23 @@ async def remove(entry_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
     if fault := _fault_in(why):
         return await _render_entry_page(context, entry, why=why, fault=fault)
     await context.tidings.suppressions.remove(entry_id, why=why)
-    return await _render_matching_entries(context, {"email": entry.address or entry.token or ""})
+    other = await _find_entry(context, entry.address or entry.token)
+    return redirect(f"/suppressions/{other.id}?removed=yes" if other else "/suppressions?removed=yes")
+
+
+async def _find_entry(context: RequestContext, address: str | None) -> Suppression | None:
+    """The newest entry that applies to an address or a device token."""
+    if not address:
+        return None
+    found = await context.tidings.suppressions.find(**_build_search_filter(address)).page(limit=1)
+    return next(iter(found.suppressions), None)
+
+
+async def _open_entry(context: RequestContext, address: str | None) -> Response[Any]:
+    """Open the entry of an address, or say that it has none."""
+    if entry := await _find_entry(context, address):
+        return redirect(f"/suppressions/{entry.id}")
+    return await _render_matching_entries(context, {"email": address or ""})
 
 
 async def _render_matching_entries(context: RequestContext, asked: Mapping[str, str]) -> Response[str]:
@@ -142,6 +161,8 @@ async def _render_matching_entries(context: RequestContext, asked: Mapping[str, 
         text,
         entries=page.suppressions,
         people=people,
+        is_address=kind_of(text) is not None,
+        removed=asked.get("removed"),
         reason=known,
         expired=expired,
         # An address has one entry.
@@ -190,6 +211,8 @@ async def _render_entry_page(
     return context.render_form(
         "suppressions/suppression.html",
         entry=entry,
+        effect=describe_effect(entry),
+        removed=context.query.get("removed"),
         standing=STANDINGS[entry.reason],
         words_of_exception=words_of_exception,
         words=words,

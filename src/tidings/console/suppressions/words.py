@@ -7,6 +7,7 @@ from uuid import UUID
 
 from tidings.contracts.users import Suppression, SuppressionReason
 from tidings.contracts.users.suppressions import AllowedEmails
+from tidings.kit.ids import now
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +45,15 @@ STANDINGS: Final = {
     ),
 }
 _ABOUT = re.compile(r" \(notification ([0-9a-f-]{36})\)$")
+
+
+def describe_effect(entry: Suppression) -> str:
+    """What an entry stops at present, as the beginning of a sentence."""
+    if entry.expires_at is not None and entry.expires_at <= now():
+        return "This entry has expired, and stops nothing. Its reason was"
+    if entry.allows is AllowedEmails.REQUIRED or entry.reason is SuppressionReason.UNSUBSCRIBE:
+        return f"Only required {'emails' if entry.email else 'messages'} are sent there"
+    return "Only security emails are sent there" if entry.allows else "Nothing is sent there"
 
 
 def words_of_exception(entry: Suppression) -> str:

@@ -63,6 +63,12 @@ class DeadLetterQuery:
             description="With `true` only dead letters that were replayed, with `false` only the others"
         ),
     ] = None
+    redacted: Annotated[
+        bool | None,
+        QueryParameter(
+            description="With `true` only dead letters whose content is deleted, with `false` only the others"
+        ),
+    ] = None
 
 
 async def filter_in_query(
@@ -114,6 +120,7 @@ _CONDITIONS = {
     "provider": "(last_provider = {0} or last_provider is null and provider = {0})",
     "user_id": "user_id = any({0}::text[] || other_user_ids(({0}::text[])[1]))",
     "replayed": "(cardinality(replayed_as) > 0) = {}",
+    "redacted": "(redacted_at is not null) = {}",
 }
 
 
