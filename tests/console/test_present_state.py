@@ -1,6 +1,7 @@
 """After a correction, a repeat or an erasure, the pages show the present state."""
 
 from collections.abc import AsyncIterator
+from datetime import timedelta
 from uuid import UUID, uuid4
 
 import pytest
@@ -13,6 +14,7 @@ from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.keys import NewApiKey
 from tidings.contracts.scopes import Role
 from tidings.contracts.users import NewSuppression, NewUser, SuppressionReason, UserPatch
+from tidings.kit.ids import now
 
 
 @pytest.fixture
@@ -125,6 +127,9 @@ async def test_erased_user_leaves_nothing_to_do(stack, tidings, page, check):
     await page.get_by_text("Content deleted").wait_for()
     await expect(page.locator("#again")).to_have_count(0)
     await check()
+    for redacted, count in (("yes", 1), ("no", 0)):
+        await page.goto(f"/dead-letters?view=each&redacted={redacted}")
+        await expect(page.locator(f"a[href='/dead-letters/{letter.id}']")).to_have_count(count)
 
 
 async def test_details_name_the_other_user_of_an_address(tidings, page, check):
@@ -179,3 +184,19 @@ async def test_long_key_name_fits_a_phone(tidings, page, check):
         await page.goto(path)
         assert await page.evaluate("document.documentElement.scrollWidth") <= 360, path
     await check()
+
+
+async def test_scheduled_email_that_the_user_has_turned_off(stack, tidings, page, check):
+    """Its page says that it will not be sent."""
+    user = await tidings.users.add(NewUser(email=fresh_address()))
+    content = {"email": {"subject": "Offer", "text": "Tea"}}
+    inline = {"template_id": None, "variables": None, "content": content, "category": "marketing"}
+    later = (now() + timedelta(days=2)).isoformat()
+    scheduled = await stack.accept(user_id=str(user.id), send_at=later, **inline)
+    choice = {"categories": {"marketing": {"email": False}}}
+    response = await stack.http.patch(f"{stack.gateway}/v1/users/{user.id}/preferences", json=choice)
+    response.raise_for_status()
+    await page.goto(f"/notifications/{scheduled}")
+    await expect(page.get_by_text("As things stand, it will not be sent")).to_be_visible()
+    await check()
+    await tidings.notifications.cancel(UUID(scheduled))

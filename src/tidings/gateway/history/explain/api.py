@@ -14,8 +14,10 @@ from tidings.gateway.history.explain.outages import OutageFinder
 from tidings.gateway.history.explain.store import ExplanationFacts, ExplanationStore
 from tidings.gateway.history.explain.summary import IN_TABLE, WaitingConditions, is_due
 from tidings.gateway.history.search.store import NOTIFICATION, SearchStore
+from tidings.gateway.notifications.channel_services import ChannelServices
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
+from tidings.kit.ids import now
 from tidings.kit.security.auth import AuthenticatedRequest, requires
 
 routes = Routes(
@@ -31,11 +33,13 @@ routes = Routes(
     errors={404: "`unknown_notification`", 503: "`database_unavailable`"},
 )
 async def explain_notification(
+    *,
     notification_id: IdInPath,
     request: AuthenticatedRequest,
     search_store: NamedDependency[SearchStore],
     explanation_store: NamedDependency[ExplanationStore],
     outage_finder: NamedDependency[OutageFinder],
+    channels: NamedDependency[ChannelServices],
 ) -> Explanation:
     """Lists every decision about a notification in order. If it is waiting, says for what and until when."""
 
@@ -45,6 +49,10 @@ async def explain_notification(
         facts = await explanation_store.read_facts(found.id) if found else None
         if found is None or facts is None:
             return None
+        if found.status is Status.SCHEDULED and not is_due(found, facts):
+            message = await explanation_store.read_message(found.id)
+            forecast = message and await channels.dry_run(message, found.send_at or now())
+            return explanation(found, facts, WaitingConditions(forecast=forecast))
         return explanation(
             found, facts, await _find_waiting_conditions(found, facts, explanation_store, outage_finder)
         )

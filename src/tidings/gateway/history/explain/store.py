@@ -8,10 +8,10 @@ from uuid import UUID
 import msgspec
 
 from tidings.contracts.codes import Reached, Status
-from tidings.contracts.messages import Decision
+from tidings.contracts.messages import Decision, DeliveryMessage
 from tidings.contracts.notifications import Notification, TimelineEvent
 from tidings.gateway.notifications.dispatch.store import SOURCE_OF_ROW
-from tidings.gateway.notifications.storage.short_rows import WHOLE_TRACE
+from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE, WHOLE_TRACE
 from tidings.kit.postgres.planner import PLAN_ONCE, planned
 from tidings.kit.postgres.stores import SqlStore
 
@@ -72,6 +72,11 @@ class ExplanationStore(SqlStore):
         traces = {event[:4]: msgspec.convert(event["trace"], list[Decision]) for event in events}
         return ExplanationFacts(**row, traces=traces)
 
+    async def read_message(self, notification_id: UUID) -> DeliveryMessage | None:
+        """A notification's message for a dry run, without its attachments; None if the id is unknown."""
+        stored = await self._database.fetchval(_READ_MESSAGE, notification_id)
+        return stored and msgspec.convert(stored, DeliveryMessage)
+
     async def count_ahead(self, found: Notification) -> int:
         """The notifications before this one in its queue or backlog, at most 10,000; 0 if that takes long."""
         statement = _AHEAD_IN_QUEUE if found.status is Status.QUEUED else _AHEAD_IN_TABLE
@@ -98,6 +103,9 @@ select coalesce(k.name, n.owner) as caller, n.queued_at, n.dispatch_at, n.group_
     ) as replays
 from notifications n left join api_keys k on k.id::text = n.owner
 where n.id = $1
+"""
+_READ_MESSAGE = f"""
+select ({WHOLE_MESSAGE.format(row="n")}) #- '{{email,attachments}}' from notifications n where id = $1
 """
 _READ_TRACES = f"""
 select e.attempt, e.status, e.reason, e.target, {WHOLE_TRACE.format(event="e", row="n")} as trace

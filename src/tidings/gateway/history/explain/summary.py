@@ -5,8 +5,10 @@ from datetime import datetime
 
 from tidings.contracts.channels import CHANNELS, MISSING_ADDRESS
 from tidings.contracts.codes import Reason, Status
+from tidings.contracts.explaining import ChannelDryRun, Would
 from tidings.contracts.notifications import Notification, TimelineEvent
 from tidings.contracts.stored_details import ON_PROVIDERS_LIST
+from tidings.contracts.texts import detail_without_text
 from tidings.gateway.history.explain.outages import Outage
 from tidings.gateway.history.explain.store import MAX_AHEAD, ExplanationFacts
 from tidings.kit.formats.datetimes import format_time
@@ -38,12 +40,14 @@ _HOUR = 3600
 class WaitingConditions:
     """The reason why a due notification still waits: an outage, or the number of notifications ahead of it.
 
-    `per_second` is how many of them the providers accept at present.
+    `per_second` is how many of them the providers accept at present. For a notification that is not due,
+    `forecast` is its channel's dry run at the scheduled time.
     """
 
     outage: Outage | None = None
     ahead: int = 0
     per_second: float = 0.0
+    forecast: ChannelDryRun | None = None
 
 
 UNHINDERED = WaitingConditions()
@@ -116,14 +120,28 @@ def _describe_dispatch_wait(
         return WaitDescription(what, f"It is on its way to the {found.channel} service.", facts.dispatch_at)
     at = f" at {format_time(found.send_at)}" if found.send_at else ""
     what = "its scheduled time"
-    sentence = f"It will be sent{at}"
+    forecast = conditions.forecast
+    sentence = f"It will be sent{at}" if forecast and forecast.would is Would.SEND else f"It is due{at}"
     if facts.is_held:  # an earlier event may close the digest sooner
         what = "its digest"
         sentence = f"It is held for a digest, which is sent{at} at the latest"
-    if facts.fallback_of is None:
-        return WaitDescription(what, f"{sentence}.", found.send_at)
-    condition = facts.fallback_condition
-    return WaitDescription(f"whether {condition}", f"{sentence}, unless {condition} first.", found.send_at)
+    if facts.fallback_of is not None:
+        what = f"whether {facts.fallback_condition}"
+        sentence = f"{sentence}, unless {facts.fallback_condition} first"
+    return WaitDescription(what, f"{sentence}.{_describe_forecast(forecast)}", found.send_at)
+
+
+def _describe_forecast(forecast: ChannelDryRun | None) -> str:
+    """A sentence on what would stop or hold a scheduled notification. An outage may be over by then."""
+    if forecast is None:
+        return ""
+    if forecast.would is Would.NOT_SEND:
+        detail = detail_without_text(forecast.detail or "", forecast.reason).rstrip(".")
+        why = f"{detail} ({forecast.reason})" if detail else forecast.reason
+        return f" As things stand, it will not be sent: {why}."
+    if forecast.reason is Reason.QUIET_HOURS and forecast.until:
+        return f" As things stand, the user's quiet hours will hold it until {format_time(forecast.until)}."
+    return ""
 
 
 def _describe_queue_position(conditions: WaitingConditions) -> str:

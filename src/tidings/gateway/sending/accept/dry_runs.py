@@ -17,6 +17,7 @@ from tidings.contracts.scopes import Scope
 from tidings.contracts.users import Contact
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.history.explain.explanation import INLINE, step_of
+from tidings.gateway.notifications.channel_services import ChannelServices
 from tidings.gateway.notifications.replacing.rules import NEWER_EXISTS, NOT_REPLACED_FOR_OTHER_KEY
 from tidings.gateway.notifications.storage.resolved import (
     NewRow,
@@ -26,7 +27,6 @@ from tidings.gateway.notifications.storage.resolved import (
 )
 from tidings.gateway.notifications.store import NotificationStore
 from tidings.gateway.sending.accept.acceptance import idempotency_key_of
-from tidings.gateway.sending.accept.client import ChannelServices
 from tidings.gateway.sending.accept.fingerprints import fingerprint_of
 from tidings.gateway.sending.accept.quota import FanOutQuota
 from tidings.gateway.sending.accept.resolver import RequestResolver
