@@ -179,6 +179,18 @@ async def test_closed_digest_is_replaced(wiki):
     assert await wiki.digests() == []
 
 
+async def test_many_closed_digests_take_several_calls(wiki):
+    """One call replaces 25 closed digests, and says how many are left."""
+    await wiki.add_followers(27)
+    for text in ("first", "rude", "last"):
+        await wiki.comment(text)
+    await wiki.until_none()
+    await wiki.close_digests()
+    answers = [await wiki.withdraw(request_id="rude") for _ in range(2)]
+    assert [(one["cancelled"], one["left"]) for one in answers] == [(25, 2), (2, 0)]
+    assert await wiki.digests() == [["first", "last"]] * 27
+
+
 async def test_digests_that_a_request_has_left_behind(wiki):
     """A digest that a failed request has cancelled is replaced, and one that was too late is forgotten."""
     await wiki.add_followers(2)

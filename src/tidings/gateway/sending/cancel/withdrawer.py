@@ -28,7 +28,7 @@ from tidings.kit.ids import normalize_id, stored_forms
 from tidings.kit.security.auth import Principal
 
 INBOX_TIMEOUT: Final = 10.0
-MAX_REPLACED: Final = 250
+MAX_REPLACED: Final = 25
 """Closed digests that one request replaces. Each needs a transaction of its own."""
 
 
