@@ -19,7 +19,6 @@ from tidings.kit.ids import now
 
 MIB = 1024 * 1024
 STRANGERS = 200
-ONE_READ = 256 * 1024
 RESEND = ResendSender(b"the secret of the endpoint")
 PROVIDERS = f"""
 [providers.resend]
@@ -124,8 +123,7 @@ async def test_stalled_uploads(stack, path, size):
     logged = len(stack.output)
     async with stalled_uploads(stack, path, size):
         await assert_others_can_work(stack)
-    # Beside the budget, each connection can hold what one read has brought. Whole bodies would need far more.
-    assert peak_memory(stack) < 300 * MIB + STRANGERS * ONE_READ
+    assert peak_memory(stack) < 300 * MIB
     await eventually(lambda: stack.output[logged:].count(f'"path":"{path}"') >= STRANGERS)
     assert '"status":500' not in stack.output[logged:]
 
