@@ -8,6 +8,7 @@ from collections.abc import Callable
 from tidings.intake.connection import IntakeSmtp, SmtpCommands
 from tidings.intake.logins import Login, Logins
 from tidings.intake.sizes import EmailMemory
+from tidings.kit.concurrency.turns import Turns
 from tidings.kit.mail.smtp_server import SmtpConnections
 
 LOGIN = b"EHLO x\r\nAUTH PLAIN AGEAYg==\r\nMAIL FROM:<a@example.com>\r\n"
@@ -27,7 +28,9 @@ async def talk(commands: bytes) -> None:
     logging.getLogger("mail.log").setLevel(logging.CRITICAL)
     ours, theirs = socket.socketpair()
     options = {"encrypted": False, "login_without_tls": True, "proxy_protocol": False, "hostname": "x"}
-    server = IntakeSmtp(SmtpCommands(discard), SmtpConnections(1), AnyLogin(None), EmailMemory(), **options)
+    server = IntakeSmtp(
+        SmtpCommands(discard), SmtpConnections(1), AnyLogin(None), EmailMemory(Turns()), **options
+    )
     await asyncio.get_running_loop().connect_accepted_socket(lambda: server, theirs)
     reader, writer = await asyncio.open_connection(sock=ours)
     writer.write(LOGIN + commands + b"QUIT\r\n")

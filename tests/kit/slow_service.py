@@ -16,9 +16,11 @@ from litestar.params import FromQuery
 from litestar.types import HTTPScope
 
 from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.concurrency.turns import Demand
 from tidings.kit.http.fast_path import FastPathRequest, FastPathResponse, respond_to
 from tidings.kit.http.process import serve
 from tidings.kit.http.service import HttpApi, build_app
+from tidings.kit.http.slow_clients import TAKES_TURNS
 from tidings.kit.security.auth import Authenticator, ServiceTokens
 from tidings.kit.settings import HttpSettings, load_settings
 
@@ -33,6 +35,12 @@ async def slow(seconds: FromQuery[float]) -> str:
 
 @post(["/take", "/v1/take"], include_in_schema=False)  # one name for two paths
 async def take(request: Request[None, None, State]) -> str:
+    return f"{len(await request.body())} bytes"
+
+
+@post("/take-turn", include_in_schema=False, opt={TAKES_TURNS: lambda _, size: Demand(size, peak=size)})
+async def take_turn(request: Request[str, None, State]) -> str:
+    request.scope["user"] = "anyone"
     return f"{len(await request.body())} bytes"
 
 
@@ -61,7 +69,7 @@ async def main() -> None:
     settings = load_settings(HttpSettings, "slow", os.environ)
     authenticator = Authenticator(ServiceTokens("slow", settings.service_secret))
     app = build_app(
-        HttpApi(name="slow", version="1", routes=[slow, take]),
+        HttpApi(name="slow", version="1", routes=[slow, take, take_turn]),
         authenticator=authenticator,
         checks={},
         provides=[],

@@ -234,6 +234,17 @@ async def test_unreadable_workbooks(
     assert (answer.status_code, words in answer.text) == (status, True), answer.text
 
 
+async def test_table_away_from_the_corner(users: httpx.AsyncClient) -> None:
+    """Empty rows and columns before a table count, so a struck address is found in its own row."""
+    content = BytesIO()
+    with Workbook(content, {"in_memory": True}) as book:
+        sheet = book.add_worksheet()
+        sheet.write_column("C3", ["email", fresh_address()])
+        sheet.write("C5", fresh_address(), book.add_format({"font_strikeout": True}))
+    answer = await users.post("/users/import", content=content.getvalue(), headers={"Content-Type": XLSX})
+    assert "Line 5: This row's address is struck through" in answer.text
+
+
 async def test_dry_run(users: httpx.AsyncClient) -> None:
     """It stores nothing, shows how each column is read, and otherwise responds like the import."""
     known, new = fresh_address(), fresh_address()

@@ -12,6 +12,7 @@ from tidings.intake.diagnosis import CertificateCheck
 from tidings.intake.sending import EmailSubmitter
 from tidings.intake.server import serve_smtp
 from tidings.intake.settings import IntakeSettings
+from tidings.kit.concurrency.turns import open_turns
 from tidings.kit.diagnosis.check_runner import CheckRunner
 from tidings.kit.http.monitoring import read_findings
 from tidings.kit.http.process import Service, serving
@@ -30,9 +31,9 @@ async def open_app(settings: IntakeSettings) -> AsyncIterator[Litestar]:
     """
     certificates = open_certificates(settings)
     check = None if certificates is None else CertificateCheck(certificates)
-    async with open_session(connections=UNLIMITED) as session:
+    async with open_session(connections=UNLIMITED) as session, open_turns() as turns:
         sending = EmailSubmitter(session, settings.gateway_url)
-        async with serve_smtp(settings, sending, certificates):
+        async with serve_smtp(settings, sending, certificates, turns):
             yield build_app(
                 API,
                 authenticator=Authenticator(ServiceTokens("intake", *settings.service_secrets)),

@@ -13,6 +13,7 @@ from tidings.intake.logins import Logins
 from tidings.intake.sending import EmailSubmitter
 from tidings.intake.settings import IntakeSettings
 from tidings.intake.sizes import EmailMemory
+from tidings.kit.concurrency.turns import Turns
 from tidings.kit.http.process import CannotListen
 from tidings.kit.mail.smtp_server import SmtpConnections, listening
 
@@ -23,7 +24,7 @@ log = structlog.get_logger(__name__)
 
 @asynccontextmanager
 async def serve_smtp(
-    settings: IntakeSettings, sending: EmailSubmitter, certificates: Certificates | None
+    settings: IntakeSettings, sending: EmailSubmitter, certificates: Certificates | None, turns: Turns
 ) -> AsyncIterator[None]:
     """Accept emails for as long as the block runs.
 
@@ -34,7 +35,7 @@ async def serve_smtp(
     logging.getLogger("mail.log").setLevel(logging.CRITICAL)
     tls = None if certificates is None else certificates.context
     connections = SmtpConnections(MAX_CONNECTIONS)
-    memory = EmailMemory()
+    memory = EmailMemory(turns)
     commands = SmtpCommands(sending.take)
 
     def connect(encrypted: bool) -> IntakeSmtp:  # noqa: FBT001 - for `partial`

@@ -6,11 +6,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
 from tidings.intake.replies import Rejected
+from tidings.kit.concurrency.turns import LARGE_BYTES, MIB, SEND_BYTES, Demand, Turns
+from tidings.kit.errors import Unavailable
 
 MAX_EMAIL_BYTES = 20 * 1024 * 1024
 """The API takes 10 MiB of attachments. Base64 in lines makes that 13.7 MiB, and the text needs room too."""
 MAX_TOGETHER_BYTES = 128 * 1024 * 1024
-"""An email is in memory about four times while it is sent, and takes up to 140 MiB while it is read."""
+"""Large emails wait for their turns long before this limit, so it is for the many small ones."""
+MAX_SENDING_BYTES = 56 * MIB
+"""An email is in memory about four times while it is sent."""
+WAIT_SECONDS = 120.0
+"""Many programs never repeat an email. They should wait three minutes (RFC 5321, section 4.5.3.2.5)."""
 _ENDS = b"\r\n.\r\n"
 _SINGLE_DOT_AFTER_LF = re.compile(rb"\n\.(?<!\r\n\.)(?!\.)")
 
@@ -18,7 +24,10 @@ _SINGLE_DOT_AFTER_LF = re.compile(rb"\n\.(?<!\r\n\.)(?!\.)")
 class EmailMemory:
     """The memory for emails that are being received or sent."""
 
-    def __init__(self, max_total: int = MAX_TOGETHER_BYTES, max_each: int = MAX_EMAIL_BYTES) -> None:
+    def __init__(
+        self, turns: Turns, max_total: int = MAX_TOGETHER_BYTES, max_each: int = MAX_EMAIL_BYTES
+    ) -> None:
+        self.turns = turns
         self.max_each = max_each
         self._left = max_total
         self._emails = 0
@@ -41,6 +50,7 @@ class EmailMemory:
         finally:
             self._emails -= 1
             self._left += reservation.size
+            self.turns.release(reservation)
             if not self._emails:
                 self._empty.set()
 
@@ -68,18 +78,33 @@ class Reservation:
         self.size = 0
         self.refusal: Rejected | None = None
 
-    def admit(self, size: int) -> bool:
+    async def admit(self, size: int) -> bool:
         """Whether the next piece can be kept. If not, the email will be rejected."""
         if self.refusal is None and self.size + size > self._memory.max_each:
             limit = f"{self._memory.max_each // 1024**2} MiB"
             text = f"The email is too large. The limit is {limit}. Link to large files instead"
             self.refusal = Rejected(552, "5.3.4", text)
         elif self.refusal is None and not self._memory.take(size):
-            text = "Too many large emails at the same time. Try again later"
-            self.refusal = Rejected(452, "4.3.1", text)
+            self.refusal = _no_memory_error()
         elif self.refusal is None:
             self.size += size
+        await self._take_turn(self.size, own=MAX_SENDING_BYTES)
         return self.refusal is None
+
+    async def complete(self) -> None:
+        """Wait for the memory to send the email."""
+        own = min(4 * self.size, MAX_SENDING_BYTES)
+        await self._take_turn(own, own=own)
+
+    async def _take_turn(self, size: int, *, own: int) -> None:
+        """In a shared process, the gateway takes a turn for the email too."""
+        try:
+            if self.refusal is None and self.size > LARGE_BYTES:
+                await self._memory.turns.take(self, size, Demand(own, peak=own + SEND_BYTES), WAIT_SECONDS)
+        except Unavailable:
+            self.refusal = _no_memory_error()
+        if self.refusal is not None:
+            self._memory.turns.release(self)
 
 
 class EmailReader:
@@ -97,6 +122,7 @@ class EmailReader:
             Rejected: the email is too large, or there is no memory for it.
         """
         await self._read_pieces()
+        await self._reservation.complete()
         if self._reservation.refusal is not None:
             raise self._reservation.refusal
         content = b"".join(self._pieces)
@@ -111,17 +137,21 @@ class EmailReader:
             try:
                 piece = await self._reader.readuntil(_ENDS)
             except asyncio.LimitOverrunError as error:
-                self._buffer_piece((await self._reader.readexactly(error.consumed))[start:])
+                await self._buffer_piece((await self._reader.readexactly(error.consumed))[start:])
                 start = 0
                 continue
-            self._buffer_piece(piece[start : 2 - len(_ENDS)])
+            await self._buffer_piece(piece[start : 2 - len(_ENDS)])
             return
 
-    def _buffer_piece(self, piece: bytes) -> None:
-        if self._reservation.admit(len(piece)):
+    async def _buffer_piece(self, piece: bytes) -> None:
+        if await self._reservation.admit(len(piece)):
             self._pieces.append(piece)
         else:
             self._pieces.clear()
+
+
+def _no_memory_error() -> Rejected:
+    return Rejected(452, "4.3.1", "Too many large emails at the same time. Try again later")
 
 
 def _without_added_dots(content: bytes) -> bytes:

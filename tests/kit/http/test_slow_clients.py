@@ -53,6 +53,13 @@ async def test_large_body_has_more_time(service: httpx.AsyncClient) -> None:
     assert (await service.post("/take", content=body())).text == f"{len(first) + parts * 1024} bytes"
 
 
+async def test_body_with_a_turn_cannot_save_up_time(service: httpx.AsyncClient) -> None:
+    """A large body whose sender has vanished gets a 408, although its bytes are worth 25 minutes."""
+    size = 1536 * 1024
+    head = HEAD.replace(b"/take", b"/take-turn") % (size + 1)
+    assert problem_in(await heard(service.base_url, at_once=head + bytes(size)))["code"] == "too_slow"
+
+
 async def test_slow_head_is_rejected(service: httpx.AsyncClient) -> None:
     """An unfinished head gets a 408, on a new connection and after another request."""
     slowly = b"GET /health/live HTTP/1.1\r\nX-Slow: " + b"x" * 1000

@@ -12,6 +12,7 @@ import msgspec
 from litestar import Response
 from litestar.params import FromQuery
 from litestar.response import Stream
+from litestar.types import HTTPScope
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.imports import Imported, is_workbook, with_name_warning
@@ -35,9 +36,11 @@ from tidings.contracts.base import slug_of
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import ImportColumn, ImportCounts, ImportFault, ImportMeaning, ImportOutline
 from tidings.contracts.users.imports import ADD_CATEGORY, ImportProblem
+from tidings.kit.concurrency.turns import WORKBOOK_BYTES, Demand
 from tidings.kit.errors import ContentTooLarge
 from tidings.kit.formats.spreadsheets import table_text
 from tidings.kit.http.routes import Routes
+from tidings.kit.http.slow_clients import TAKES_TURNS
 from tidings.kit.ids import new_id, now
 
 MAX_MIB: Final = 64
@@ -68,7 +71,12 @@ async def ask_for_file(
     return _empty_page(context, {"list": audience or NEW_LIST, "means": means})
 
 
-@routes.post(request_max_body_size=(MAX_MIB + 1) * 1024**2)
+def _estimate_memory(_scope: HTTPScope, size: int) -> Demand:
+    """The console keeps the file while the user service imports it, possibly as a workbook."""
+    return Demand(size, peak=2 * size + WORKBOOK_BYTES)
+
+
+@routes.post(request_max_body_size=(MAX_MIB + 1) * 1024**2, opt={TAKES_TURNS: _estimate_memory})
 async def check_or_import(request: AnyRequest, context: SignedIn) -> Response[Any]:
     """Check a file, or import it. The script gets the progress first: lines of JSON, each with HTML."""
     context.require(Scope.USERS_WRITE)

@@ -5,14 +5,16 @@ the same time, plus more for each byte that has arrived. So the limit is a rate,
 """
 
 import gc
+import sys
 from asyncio import Timeout, get_running_loop, timeout
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 
 from litestar.enums import ScopeType
 from litestar.types import ASGIApp, HTTPScope, Message, Receive, ReceiveMessage, Scope, Send
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
+from tidings.kit.concurrency.turns import LARGE_BYTES, Demand, Turns
 from tidings.kit.errors import TooSlow, Unavailable
 from tidings.kit.http.body_budget import BodyBudget
 from tidings.kit.http.connection import last_request, raw_error_response
@@ -20,16 +22,22 @@ from tidings.kit.http.connection import last_request, raw_error_response
 BYTES_PER_SECOND = 1024
 """The minimum average rate of a body after its first seconds."""
 
-LARGE_BYTES = 1024 * 1024
+TAKES_TURNS = "takes_turns"
+"""The option of a route whose large bodies take turns. Its value is a `MemoryRule`."""
 
 _SLOW_HEAD = raw_error_response(TooSlow("The request did not arrive in time"))
 
 
-def limit_bodies(app: ASGIApp, seconds: float) -> ASGIApp:
+type MemoryRule = Callable[[HTTPScope, int], Demand]
+"""Estimates the memory of a request from the size of its body, which is huge while it is unknown."""
+
+
+def limit_bodies(app: ASGIApp, seconds: float, turns: Turns) -> ASGIApp:
     """Middleware: if a body arrives too slowly, or its sender leaves, reading it raises `TooSlow`.
 
     Only the time spent waiting for the client counts, not the handler's work between two parts. Until a guard
     has set the request's `user`, the body also counts against a `BodyBudget`, and may raise `Unavailable`.
+    So may a large body that waits for its turn (`TAKES_TURNS`), which lasts until the request ends.
 
     If the connection ends with the response, the rest of the body is read as well, for up to the same time.
     Otherwise the connection would be reset, and a client that is still sending would lose the response.
@@ -40,7 +48,7 @@ def limit_bodies(app: ASGIApp, seconds: float) -> ASGIApp:
         if scope["type"] != ScopeType.HTTP:
             await app(scope, receive, send)
             return
-        body = _TimedBodyReader(scope, receive, seconds, budget)
+        body = _TimedBodyReader(scope, receive, seconds, budget, turns)
         must_drain = False
 
         async def send_without_closing(message: Message) -> None:
@@ -55,6 +63,7 @@ def limit_bodies(app: ASGIApp, seconds: float) -> ASGIApp:
             await app(scope, body.receive, send_without_closing)
         finally:
             budget.release(body)
+            turns.release(body)
             scope["state"].clear()  # it contains the body, and the connection keeps its last scope
             if body.size >= LARGE_BYTES:
                 # The traceback of a failed request keeps its body in memory until the garbage collector runs.
@@ -67,13 +76,17 @@ def limit_bodies(app: ASGIApp, seconds: float) -> ASGIApp:
 
 
 class _TimedBodyReader:
-    """Reads a request's body within the time that its client has, and within the budget."""
+    """Reads a request's body within the time that its client has, and within the memory for bodies."""
 
-    def __init__(self, scope: HTTPScope, receive: Receive, seconds: float, budget: BodyBudget) -> None:
+    def __init__(
+        self, scope: HTTPScope, receive: Receive, seconds: float, budget: BodyBudget, turns: Turns
+    ) -> None:
         self._scope = scope
         self._receive = receive
+        self._seconds = seconds
         self._left = seconds
         self._budget = budget
+        self._turns = turns
         self._wait: Timeout | None = None
         self._is_refused = False
         self.has_response = False
@@ -88,6 +101,8 @@ class _TimedBodyReader:
         if message["type"] == "http.request":
             if self._scope.get("user") is None:
                 self._budget.charge(self, len(message["body"]))
+            elif self.size > LARGE_BYTES and (rule := self._scope["route_handler"].opt.get(TAKES_TURNS)):
+                await self._take_turn(rule)
             self._raise_if_refused()
         elif not self.has_response:  # a streamed response waits for this message, to stop
             raise TooSlow("The caller has closed the connection")
@@ -105,6 +120,13 @@ class _TimedBodyReader:
             async with timeout(seconds):
                 while not self.is_complete and (await self._receive_in_time())["type"] == "http.request":
                     pass
+
+    async def _take_turn(self, rule: MemoryRule) -> None:
+        """Wait for the memory of what has arrived. Meanwhile, the connection is not read."""
+        announced = dict(self._scope["headers"]).get(b"content-length", sys.maxsize)
+        demand = rule(self._scope, self.size if self.is_complete else int(announced))
+        await self._turns.take(self, demand.own if self.is_complete else self.size, demand)
+        self._left = min(self._left, self._seconds)  # a sender that has vanished must not keep its bytes
 
     async def _receive_in_time(self) -> ReceiveMessage:
         now = get_running_loop().time

@@ -6,25 +6,29 @@ from dataclasses import replace
 from typing import Annotated
 from uuid import UUID
 
+from litestar import Request
 from litestar.di import NamedDependency
 from litestar.params import QueryParameter
+from litestar.types import HTTPScope
 
 from tidings.contracts.base import is_slug
 from tidings.contracts.readings import DateOrder, DecimalMark, EmptyCells
 from tidings.contracts.users import ImportFault, ImportMeaning, ImportOutline, SuppressionReason
 from tidings.contracts.users.imports import AS_CATEGORY
+from tidings.kit.concurrency.turns import WORKBOOK_BYTES, Demand
 from tidings.kit.errors import UnsupportedMediaType, invalid_field
 from tidings.kit.formats.phone_numbers import unknown_country
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
 from tidings.kit.http.duplex import DuplexResponse
 from tidings.kit.http.durability import CONFIRMS_ITSELF, READS_ONLY
 from tidings.kit.http.routes import Routes
+from tidings.kit.http.slow_clients import TAKES_TURNS
 from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.users import examples
 from tidings.users.audiences.store import AudienceStore
 from tidings.users.categories.store import CategoryStore
 from tidings.users.imports.batches import MAX_ROWS, MAX_TABLE_ROWS, Report, Stored, import_rows
-from tidings.users.imports.lines import JSON, XLSX, Chunks, TextFile, spool
+from tidings.users.imports.lines import JSON, MAX_BYTES, XLSX, Chunks, TextFile, spool
 from tidings.users.imports.reading import suppressed
 from tidings.users.imports.reading.cells import CsvGrid, Grid
 from tidings.users.imports.reading.columns import OtherColumns
@@ -145,6 +149,16 @@ Rejected = Annotated[
 
 _Opening = AbstractAsyncContextManager[Grid | TextFile]
 
+
+def _estimate_memory(scope: HTTPScope, size: int) -> Demand:
+    """An upload counts as memory, because the only writable folder of a container is usually a tmpfs."""
+    if Request(scope).content_type[0] == XLSX:
+        own = min(size, MAX_PACKED)
+        return Demand(own, peak=own + WORKBOOK_BYTES, lasting=True)
+    own = min(size, MAX_BYTES)
+    return Demand(own, peak=own, lasting=True)
+
+
 routes = Routes(
     guards=[requires("users:write")],
     status_code=200,
@@ -162,7 +176,7 @@ routes = Routes(
     errors={
         422: "`unreadable_import`, `unknown_audience` or `audience_has_filter`",
     },
-    opt=CONFIRMS_ITSELF,
+    opt={**CONFIRMS_ITSELF, TAKES_TURNS: _estimate_memory},
 )
 async def import_users(
     request: AuthenticatedRequest,
@@ -259,7 +273,7 @@ async def import_users(
     tags=["users"],
     summary="List the columns of a table",
     operation_class=upload_of({CSV: examples.CSV}, answer=examples.CSV_OUTLINE),
-    opt=READS_ONLY,
+    opt={**READS_ONLY, TAKES_TURNS: _estimate_memory},
 )
 async def outline_user_import(
     request: AuthenticatedRequest, *, workbooks: NamedDependency[Workbooks], sheet: Sheet = None
@@ -284,7 +298,7 @@ async def outline_user_import(
     summary="Import suppressions",
     responses=RESPONSES,
     operation_class=upload_of({NDJSON: examples.SUPPRESSED_NDJSON, CSV: examples.SUPPRESSED_CSV}),
-    opt=CONFIRMS_ITSELF,
+    opt={**CONFIRMS_ITSELF, TAKES_TURNS: _estimate_memory},
 )
 async def import_suppressions(
     request: AuthenticatedRequest,
@@ -418,8 +432,11 @@ async def _open_upload(
     """The table in an upload, or the text of NDJSON."""
     media_type, parameters = request.content_type
     if media_type == XLSX:
-        async with spool(upload, MAX_PACKED, "An .xlsx file") as file:
-            yield await workbooks.read(file.read(), sheet, report)
+        async with (
+            spool(upload, MAX_PACKED, "An .xlsx file") as file,
+            workbooks.open(file, sheet, report) as grid,
+        ):
+            yield grid
     elif media_type == JSON:
         async with spool(upload, MAX_JSON_BYTES, "A JSON list, unlike CSV or NDJSON,") as file:
             yield await read_json_list(TextFile(file, parameters.get("charset")))

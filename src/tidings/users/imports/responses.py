@@ -35,6 +35,7 @@ ERRORS = {
     415: "`unsupported_media_type`",
     422: "`unreadable_import`: The format, the encoding or a column is unknown or in doubt, or a "
     "row is broken or hidden. Nothing was stored",
+    503: "`busy`: Other large imports are running. Send the file again after `Retry-After`",
 }
 
 log = structlog.get_logger(__name__)

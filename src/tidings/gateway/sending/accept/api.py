@@ -7,6 +7,7 @@ from litestar.datastructures import State
 from litestar.di import NamedDependency
 from litestar.exceptions.http_exceptions import RequestEntityTooLarge
 from litestar.params import HeaderParameter, JSONBody, SkipValidation
+from litestar.types import HTTPScope
 
 from tidings.contracts.explaining import DryRun
 from tidings.contracts.notifications import Accepted, NewNotification
@@ -25,12 +26,14 @@ from tidings.gateway.sending.accept.dry_runs import DryRunner
 from tidings.gateway.sending.accept.reading import decode_files, read_notification
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.kit.concurrency.fair_queuing import current_traffic_class
+from tidings.kit.concurrency.turns import SEND_BYTES, Demand
 from tidings.kit.errors import ContentTooLarge, Problem
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
 from tidings.kit.http.durability import CONFIRMS_ITSELF
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.routes import Routes
+from tidings.kit.http.slow_clients import TAKES_TURNS
 from tidings.kit.security.auth import Principal, requires
 
 PATH = "/v1/notifications"
@@ -83,6 +86,12 @@ def render_body_too_large(
     return render_problem(request, ContentTooLarge(message, code="body_too_large"))
 
 
+def estimate_memory(_scope: HTTPScope, size: int) -> Demand:
+    """A file is in memory as the body, as JSON, as bytes, and on its way to PostgreSQL."""
+    own = min(4 * size, SEND_BYTES)
+    return Demand(own, peak=own)
+
+
 routes = Routes(PATH, guards=[requires(SCOPE)], tags=["notifications"])
 
 
@@ -93,7 +102,7 @@ routes = Routes(PATH, guards=[requires(SCOPE)], tags=["notifications"])
     operation_class=example_of(requests=examples.REQUESTS),
     request_max_body_size=MAX_BODY_BYTES,
     exception_handlers={RequestEntityTooLarge: render_body_too_large},
-    opt={**CONFIRMS_ITSELF, COUNTS_ITSELF: True, OWN_IDEMPOTENCY: True},
+    opt={**CONFIRMS_ITSELF, COUNTS_ITSELF: True, OWN_IDEMPOTENCY: True, TAKES_TURNS: estimate_memory},
     errors={403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: UNPROCESSABLE, 429: BUSY, 503: SERVICE_DOWN},
 )
 async def send_notification(

@@ -12,7 +12,7 @@ from tidings.contracts.batches import BatchAnswer, DryBatch, NewBatch
 from tidings.gateway.access.idempotency.middleware import OWN_IDEMPOTENCY, read_key
 from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.gateway.sending.accept.acceptance import RequestAcceptor
-from tidings.gateway.sending.accept.api import BUSY, MAX_BODY_BYTES
+from tidings.gateway.sending.accept.api import BUSY, MAX_BODY_BYTES, estimate_memory
 from tidings.gateway.sending.batches import examples
 from tidings.gateway.sending.batches.acceptance import (
     accept_all_or_nothing,
@@ -28,6 +28,7 @@ from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
 from tidings.kit.http.durability import CONFIRMS_ITSELF
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.routes import Routes
+from tidings.kit.http.slow_clients import TAKES_TURNS
 from tidings.kit.security.auth import Principal, requires
 
 BatchKey = Annotated[
@@ -63,15 +64,15 @@ routes = Routes("/v1/notifications/batch", guards=[requires("notifications:write
     responses={202: examples.BATCH_RESPONSE},
     request_max_body_size=MAX_BODY_BYTES,
     exception_handlers={RequestEntityTooLarge: render_body_too_large},
-    opt={**CONFIRMS_ITSELF, COUNTS_ITSELF: True, OWN_IDEMPOTENCY: True},
+    opt={**CONFIRMS_ITSELF, COUNTS_ITSELF: True, OWN_IDEMPOTENCY: True, TAKES_TURNS: estimate_memory},
     errors={
         413: "`body_too_large`: Split the batch, and give large files by `url`",
         422: "`invalid_request`: The batch as a whole cannot be read. With `all_or_nothing`, also "
         "the errors of a notification",
         403: "`missing_scope`, and with `all_or_nothing` also `sender_not_allowed`",
         429: BUSY,
-        503: "`database_unavailable`, and with `all_or_nothing` also `attachment_unavailable`: Send the "
-        "batch again with the same keys",
+        503: "`database_unavailable` or `busy`, and with `all_or_nothing` also `attachment_unavailable`: "
+        "Send the batch again with the same keys",
     },
 )
 async def send_batch(

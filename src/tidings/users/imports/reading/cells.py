@@ -14,6 +14,7 @@ MAX_ABOVE = 20
 
 _SEPARATOR_LINE = re.compile(r'"?sep=([^\s"]|\t)"?\s*', re.IGNORECASE)
 """A first line that tells Excel the separator."""
+_PHONE = re.compile(r"'?\+?(?:[- ()./]*+\d){7,15}")
 _BROKEN_QUOTES = (
     "A quotation mark opens a cell of this row, but none closes it at the end of a cell. Remove the mark, or "
     'put the whole cell in quotation marks and write each one inside it twice: "5"" pipe"'
@@ -115,6 +116,22 @@ class ListedGrid:
                 raise UnreadableImport(line, TOO_LONG)
             if line >= first_line and any(cells := list(map(tidy, written))):
                 yield Cells(line, cells)
+
+
+def is_address(cell: str) -> bool:
+    """Whether a cell looks like an email address."""
+    local, _, domain = cell.rpartition("@")
+    return bool(local) and "." in domain
+
+
+def is_address_for(field: str | None, cell: str) -> bool:
+    """Whether a cell looks like the email address or the phone number that its column should have."""
+    return is_address(cell) if field == "email" else field == "phone" and bool(_PHONE.fullmatch(cell))
+
+
+def is_contact(cell: str) -> bool:
+    """Whether a cell looks like an email address or an international phone number."""
+    return is_address(cell) or (cell.startswith("+") and is_address_for("phone", cell))
 
 
 def tidy(cell: str) -> str:

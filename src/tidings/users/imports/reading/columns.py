@@ -13,7 +13,7 @@ from tidings.contracts.users.imports import ImportProblem
 from tidings.kit.errors import FieldFault, suggest
 from tidings.users.imports.advice import advise, join_faults, read_as, rename_to, rename_to_attribute
 from tidings.users.imports.lines import UnreadableImport
-from tidings.users.imports.reading.cells import Cells, Grid
+from tidings.users.imports.reading.cells import Cells, Grid, is_address, is_contact
 from tidings.users.imports.reading.confirmations import CONFIRMED, may_state_confirmation
 from tidings.users.imports.reading.names import (
     ALSO_ATTRIBUTES,
@@ -36,7 +36,6 @@ IDENTIFYING = frozenset({"external_id", "email", "phone", "token"})
 IGNORED = ""
 """The field of an ignored column."""
 
-_PHONE = re.compile(r"'?\+?(?:[- ()./]*+\d){7,15}")
 ACCOUNT_ID = re.compile(r"(user|account|customer|member|u)?[ _-]?id", re.IGNORECASE)
 _NUMBERED = "Column {}"
 _PARTS: dict[str, str] = {ColumnPart.GIVEN_NAME: FIRST_NAME, ColumnPart.FAMILY_NAME: LAST_NAME}
@@ -114,22 +113,6 @@ def with_fields(header: ColumnNames, others: OtherColumns) -> ColumnNames:
         unknown=unknown,
         phones=phone_column_indexes(cells),
     )
-
-
-def is_address(cell: str) -> bool:
-    """Whether a cell looks like an email address."""
-    local, _, domain = cell.rpartition("@")
-    return bool(local) and "." in domain
-
-
-def is_address_for(field: str | None, cell: str) -> bool:
-    """Whether a cell looks like the email address or the phone number that its column should have."""
-    return is_address(cell) if field == "email" else field == "phone" and bool(_PHONE.fullmatch(cell))
-
-
-def is_contact(cell: str) -> bool:
-    """Whether a cell looks like an email address or an international phone number."""
-    return is_address(cell) or (cell.startswith("+") and is_address_for("phone", cell))
 
 
 def suggestions(cells: Sequence[str], examples: Sequence[Collection[str]]) -> dict[int, str]:

@@ -12,12 +12,10 @@ from tidings.kit.errors import FieldFault
 from tidings.users.imports.advice import advise
 from tidings.users.imports.batches import MAX_TABLE_ROWS
 from tidings.users.imports.lines import TooLargeImport, UnreadableImport, refuse_file
-from tidings.users.imports.reading.cells import Cells, Grid
+from tidings.users.imports.reading.cells import Cells, Grid, is_address_for, is_contact
 from tidings.users.imports.reading.columns import (
     IDENTIFYING,
     ColumnNames,
-    is_address_for,
-    is_contact,
     read_below,
 )
 from tidings.users.imports.reading.consent import is_about_consent, is_choice

@@ -6,14 +6,12 @@ from dataclasses import replace
 from tidings.contracts.users import ImportFault, SuppressionReason
 from tidings.contracts.users.imports import Adjustment
 from tidings.users.imports.batches import note
-from tidings.users.imports.reading.cells import Grid
+from tidings.users.imports.reading.cells import Grid, is_address, is_contact
 from tidings.users.imports.reading.columns import (
     IGNORED,
     ColumnNames,
     Names,
     find_header,
-    is_address,
-    is_contact,
     refuse_twice,
     require_known_column,
     with_one_phone,

@@ -2,6 +2,8 @@
 
 import posixpath
 import re
+from io import BytesIO
+from shutil import copyfileobj
 from xml.etree.ElementTree import Element, fromstring
 from zipfile import ZipFile
 
@@ -116,7 +118,10 @@ class Sheet:
         return beside if beside in self._parts else _normalize_path(target)
 
     def _read_part(self, path: str) -> bytes:
-        return self._archive.read(self._parts[_normalize_path(path)])
+        content = BytesIO()
+        with self._archive.open(self._parts[_normalize_path(path)]) as part:
+            copyfileobj(part, content)  # reading it in one piece would need twice its size
+        return content.getvalue()
 
     def _parse_part(self, path: str) -> Element:
         return fromstring(self._read_part(path))  # noqa: S314 - in a process with limits

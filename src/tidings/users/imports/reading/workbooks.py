@@ -4,7 +4,9 @@ import zlib
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from datetime import datetime
-from io import BytesIO
+from io import SEEK_END, BytesIO
+from sys import intern
+from typing import IO
 from xml.etree.ElementTree import ParseError
 from zipfile import BadZipFile, ZipFile
 
@@ -12,22 +14,24 @@ import msgspec
 lazy from python_calamine import CalamineError, CalamineWorkbook, CellError, SheetVisibleEnum
 
 from tidings.contracts.users.imports import Adjustment, ImportFault
+from tidings.kit.concurrency.turns import WORKBOOK_BYTES, Demand, Turns, open_turns
 from tidings.kit.errors import suggest
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
 from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 from tidings.users.imports.advice import advise
 from tidings.users.imports.batches import Report, note
 from tidings.users.imports.lines import MAX_BYTES, UNCALCULATED, TooLargeImport, UnreadableImport
-from tidings.users.imports.reading.cells import Cells, ListedGrid
-from tidings.users.imports.reading.columns import is_contact
+from tidings.users.imports.reading.cells import Cells, ListedGrid, is_contact
 from tidings.users.imports.reading.sheets import Sheet
 
 MAX_PACKED = 16 * 1024 * 1024
 MAX_UNPACKED = 128 * 1024 * 1024
-LIMITS = ProcessLimits(seconds=8, memory=768 * 1024 * 1024)
+LIMITS = ProcessLimits(seconds=8, memory=WORKBOOK_BYTES)
 """The gateway waits ten seconds for the columns of a sheet."""
 
 _ROWS = msgspec.json.Decoder(Cells)
+_GROWTH = 32
+"""A sheet takes about so many times the size of its file while it is read."""
 _EXACT = 10**15
 """Spreadsheets round numbers with more digits."""
 _TOO_MANY_CELLS = "The sheet is too large, or has cells far outside its table. Split it, or save it as CSV"
@@ -48,6 +52,8 @@ _OF_DAMAGE = (BadZipFile, EOFError, LookupError, ParseError, RuntimeError, Value
 """The errors of a damaged archive. `zipfile` raises RuntimeError for unknown versions and for passwords."""
 _OTHER_FORMATS = {"mimetype": "an OpenDocument file (.ods)", "xl/workbook.bin": "a binary workbook (.xlsb)"}
 """Other formats that are archives too, by a file that they contain."""
+
+type _Range = tuple[tuple[int, int], tuple[int, int]]
 
 
 class RefusedWorkbook(Exception):
@@ -79,16 +85,30 @@ class SheetNeeded(UnreadableImport):
 class Workbooks:
     """Reads workbooks. A small file can describe a huge sheet, so that happens in a process with limits."""
 
-    def __init__(self, pool: ProcessPool) -> None:
+    def __init__(self, pool: ProcessPool, turns: Turns) -> None:
         self._pool = pool
+        self._turns = turns
 
-    async def read(self, content: bytes, sheet: str | None, report: Report) -> ListedGrid:
-        """The rows of a sheet.
+    @asynccontextmanager
+    async def open(self, file: IO[bytes], sheet: str | None, report: Report) -> AsyncIterator[ListedGrid]:
+        """The rows of a sheet, which count against the memory for large bodies during the block.
 
         Raises:
             TooLargeImport: the workbook exceeds a limit.
             UnreadableImport: it is not a workbook, or it is not clear which sheet or which rows to read.
+            Unavailable: other large requests leave no memory.
         """
+        size = min(_GROWTH * file.seek(0, SEEK_END), WORKBOOK_BYTES)
+        file.seek(0)
+        await self._turns.take(file, size, Demand(size, peak=size))
+        try:
+            rows = await self._read(file.read(), sheet, report)
+            self._turns.lower(file, len(rows))
+            yield ListedGrid(lambda: map(_ROWS.decode, BytesIO(rows)))
+        finally:
+            self._turns.release(file)
+
+    async def _read(self, content: bytes, sheet: str | None, report: Report) -> bytes:
         try:
             rows, notes = await self._pool.run(read_sheet, content, sheet)
         except LimitExceeded as error:
@@ -103,13 +123,13 @@ class Workbooks:
             raise UnreadableImport(1, str(error)) from error
         for warning, count in notes:
             report.adjust(warning, count)
-        return ListedGrid(lambda: map(_ROWS.decode, BytesIO(rows)))
+        return rows
 
 
 @asynccontextmanager
 async def open_workbooks() -> AsyncIterator[Workbooks]:
-    async with open_pool(LIMITS, preload=[__name__]) as pool:
-        yield Workbooks(pool)
+    async with open_pool(LIMITS, preload=[__name__], size=1) as pool, open_turns() as turns:
+        yield Workbooks(pool, turns)
 
 
 def read_sheet(content: bytes, sheet: str | None) -> tuple[bytes, list[tuple[ImportFault, int]]]:
@@ -123,23 +143,37 @@ def read_sheet(content: bytes, sheet: str | None) -> tuple[bytes, list[tuple[Imp
                 raise _TooLarge(f"An .xlsx file can have up to {MAX_UNPACKED // 1024**2} MiB when unpacked")
             if other := next(filter(None, map(_OTHER_FORMATS.get, archive.namelist())), None):
                 raise RefusedWorkbook(f"This is {other}. Save it as an .xlsx file, or as “CSV UTF-8”")
-            workbook = CalamineWorkbook.from_filelike(BytesIO(content))
-            name = _choose_sheet(workbook, sheet)
+            name, rows, merged = _read_cells(content, sheet)
             source = Sheet(archive, name)
-            cells = workbook.get_sheet_by_name(name, load_merged_cells=True)
-            written = cells.to_python(skip_empty_area=False, preserve_errors=True)
-            rows: list[list[object]] = [
-                [cell.value if isinstance(cell, CellError) else cell for cell in row] for row in written
-            ]
             _mark_uncalculated(rows, source.uncalculated())
-            _fill_merged(rows, cells.merged_cell_ranges or [])
+            _fill_merged(rows, merged)
             _refuse_hidden(rows, source.hidden_rows())
             _refuse_struck(rows, source.struck_cells())
-            return _encode_rows(rows), list(_find_adjustments(source, rows))
+            adjustments = list(_find_adjustments(source, rows))
+            del source  # the XML is larger than the result
+            return _encode_rows(rows), adjustments
     except (CalamineError, *_OF_DAMAGE) as error:
         if "limit exceeded" in str(error):
             raise _TooLarge(_TOO_MANY_CELLS) from error
         raise RefusedWorkbook(_DAMAGED) from error
+
+
+def _read_cells(content: bytes, sheet: str | None) -> tuple[str, list[list[object]], list[_Range]]:
+    """The name, rows and merged cells of a sheet. Calamine's copy is freed before the XML is read."""
+    with CalamineWorkbook.from_filelike(BytesIO(content)) as workbook:
+        name = _choose_sheet(workbook, sheet)
+        cells = workbook.get_sheet_by_name(name, load_merged_cells=True)
+    _, left = cells.start or (0, 0)
+    margin = [""] * left
+    written = cells.iter_rows(preserve_errors=True) if cells.start else ()
+    return name, [[*margin, *map(_compact_cell, row)] for row in written], cells.merged_cell_ranges or []
+
+
+def _compact_cell(cell: object) -> object:
+    """A cell's value. Equal texts share their memory, as they do in the file."""
+    if isinstance(cell, str):
+        return intern(cell)
+    return cell.value if isinstance(cell, CellError) else cell
 
 
 def _find_adjustments(source: Sheet, rows: list[list[object]]) -> Iterator[tuple[ImportFault, int]]:
@@ -187,7 +221,7 @@ def _mark_uncalculated(rows: list[list[object]], places: list[tuple[int, int]]) 
         rows[row][column] = UNCALCULATED
 
 
-def _fill_merged(rows: list[list[object]], merged: list[tuple[tuple[int, int], tuple[int, int]]]) -> None:
+def _fill_merged(rows: list[list[object]], merged: list[_Range]) -> None:
     """Give merged cells the value that they show. The file has it only in the first of them.
 
     Empty rows stay empty, and so do columns without a header: they only make a cell higher or wider.

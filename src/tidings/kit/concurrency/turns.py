@@ -1,0 +1,85 @@
+"""Lets large bodies take turns in the memory of a process (docs/design/accepting.md#large-bodies)."""
+
+import asyncio
+from contextlib import AbstractAsyncContextManager, nullcontext
+from typing import Final, NamedTuple
+
+from tidings.kit.concurrency.sharing import shared
+from tidings.kit.errors import Unavailable
+
+MIB: Final = 1024 * 1024
+MAX_BYTES: Final = 192 * MIB
+MAX_LASTING_BYTES: Final = 72 * MIB
+"""Enough for the largest import. It leaves room for the largest email over SMTP."""
+LARGE_BYTES: Final = MIB
+"""Smaller bodies take no turn."""
+SEND_BYTES: Final = 64 * MIB
+"""The memory for accepting the largest request to notify."""
+WORKBOOK_BYTES: Final = 144 * MIB
+"""The memory for reading the largest workbook."""
+WAIT_SECONDS: Final = 20.0
+
+
+class Demand(NamedTuple):
+    """The bytes that a holder needs in the end: its `own`, and its `peak` with the turns of its calls.
+
+    The peak must include calls to other services, or they could deadlock in a shared process. A `lasting`
+    holder, such as an import, may keep its bytes for minutes.
+    """
+
+    own: int
+    peak: int
+    lasting: bool = False
+
+
+class Turns:
+    """Shares `MAX_BYTES` among holders whose memory grows, such as bodies that are arriving.
+
+    A holder only grows while its whole demand fits beside all others. So the last one that grew can always
+    finish, and a slow one holds no more than it has received.
+    """
+
+    def __init__(self) -> None:
+        self._sizes: dict[object, int] = {}
+        self._lasting: set[object] = set()
+        self._released = asyncio.Event()
+
+    async def take(self, holder: object, size: int, demand: Demand, seconds: float = WAIT_SECONDS) -> None:
+        """Wait until `holder` may have `size` bytes in all.
+
+        Raises:
+            Unavailable: `busy`, after so many `seconds`.
+        """
+        try:
+            async with asyncio.timeout(seconds):
+                while not self._has_room(holder, demand):
+                    await self._released.wait()
+        except TimeoutError:
+            detail = "Too many large requests or imports are running. Send this one again"
+            raise Unavailable(detail, code="busy", retry_after=5) from None
+        self._sizes[holder] = size
+        if demand.lasting:
+            self._lasting.add(holder)
+
+    def lower(self, holder: object, size: int) -> None:
+        """Keep only so many bytes of a turn."""
+        self.release(holder)
+        self._sizes[holder] = size
+
+    def release(self, holder: object) -> None:
+        if self._sizes.pop(holder, None) is not None:
+            self._lasting.discard(holder)
+            self._released.set()
+            self._released.clear()
+
+    def _has_room(self, holder: object, demand: Demand) -> bool:
+        others = {one: size for one, size in self._sizes.items() if one is not holder}
+        lasting = sum(size for one, size in others.items() if one in self._lasting)
+        if demand.lasting and lasting + demand.own > MAX_LASTING_BYTES:
+            return False
+        return not others or sum(others.values()) + demand.peak <= MAX_BYTES
+
+
+def open_turns() -> AbstractAsyncContextManager[Turns]:
+    """The turns that all services of this process share."""
+    return shared(Turns, lambda: nullcontext(Turns()))
