@@ -23,6 +23,7 @@ from tidings.rendering.engine.values import (
     NullError,
     NullTracker,
     ReadVariables,
+    find_changed_variables,
     find_nulls,
     find_read_variables,
     has_truncated_marker,
@@ -193,6 +194,7 @@ class _CompiledForm:
     reads_method_names: bool = False
     names: dict[tuple[str, _SourceVariant], str] = field(default_factory=dict)
     watched: dict[str, ReadVariables] = field(default_factory=dict)
+    changed: dict[str, ReadVariables] = field(default_factory=dict)
 
     def compile_cached(self, engine: Engine, field_name: str, variant: _SourceVariant) -> str:
         """Compile a variant of a field unless it is cached, and return its name in the engine."""
@@ -208,6 +210,13 @@ class _CompiledForm:
                 [*self.partials.values(), self.sources[field_name]]
             )
         return self.watched[field_name]
+
+    def variables_changed_by(self, field_name: str) -> ReadVariables:
+        """The variables that a field can turn into other values, for example with a filter."""
+        if field_name not in self.changed:
+            pieces = [*self.partials.values(), self.sources[field_name]]
+            self.changed[field_name] = find_changed_variables(pieces)
+        return self.changed[field_name]
 
     def _compile_field(self, engine: Engine, field_name: str, variant: _SourceVariant) -> str:
         written = self.sources[field_name]
@@ -310,7 +319,10 @@ class _FieldRenderer(msgspec.Struct, frozen=True):
         except EngineError:
             self._check_nulls(form, field_name, variant, self.nulls)  # it names a null that caused the error
             raise
-        if field_name not in form.may_be_empty:
+        if field_name not in form.may_be_empty and (
+            not self.engine.has_printed_plain_values
+            or self.nulls.marked_variables(form.variables_changed_by(field_name))
+        ):
             self._check_nulls(form, field_name, variant, self.nulls, text)
         if (null := self.nulls.find_printed_null(text)) is not None:
             raise null_error(NullError(null))

@@ -6,6 +6,7 @@ from tidings.contracts.email import RenderedEmail
 from tidings.contracts.push import RenderedPush, StoredAction
 from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering import Renderer, RenderError
+from tidings.rendering.syntax.tags import EXPANDED_FIRST_NAME
 
 Make = Callable[..., CompiledTemplate]
 
@@ -273,3 +274,51 @@ def test_join_escapes_its_items_once(make_email: Make) -> None:
     """The check for missing items keeps markup that is safe."""
     template = make_email("s", html="{{ [a, '<i>'|safe]|join('<br>'|safe) }}")
     assert Renderer().render(RenderedEmail, template, {"a": "<"}).html == "&lt;<br><i>"
+
+
+class CountedOrder(dict):
+    """An order that counts how often a template reads one of its fields."""
+
+    reads = 0
+
+    def __getitem__(self, name):
+        self.reads += 1
+        return super().__getitem__(name)
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "{{ " + EXPANDED_FIRST_NAME + " or 'there' }}",
+        "{{ person.name|default('there') }}",
+        "{{ nickname|default(person.name|text) }}",
+        "{% if person is defined and person.name %}{{ person.name }}{% endif %}",
+    ],
+)
+def test_null_with_a_fallback_needs_no_second_rendering(make_email, source):
+    """A user without a name costs no more than one with a name."""
+    template = make_email(text=source + "{{ order.number }}")
+    reads = []
+    for name in ("Ada", None):
+        order = CountedOrder(number=17)
+        Renderer().render(RenderedEmail, template, {"person": {"name": name}, "order": order})
+        reads.append(order.reads)
+    assert reads[0] == reads[1] > 0
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "{% if o is defined %}{{ o.n }}{% endif %}",
+        "{{ o.n|default('') }}{{ o.n|upper }}",
+        "{{ (1, o.n) }}",
+        "{{ o.n|default(o.n) }}",
+        "{% set name = o.n %}{{ name|upper }}",
+        "{% filter upper %}{{ o.n }}{% endfilter %}",
+        "{% macro m(name) %}{{ name|upper }}{% endmacro %}{{ (m)(o.n) }}",
+    ],
+)
+def test_null_is_found_beside_fallbacks(make_email, source):
+    """A test or a default does not hide a null that reaches the text in another way."""
+    with pytest.raises(RenderError, match=r"is null|have no value"):
+        Renderer().render(RenderedEmail, make_email(text=f"Hi {source}"), {"o": {"n": None}})

@@ -144,6 +144,7 @@ class Engine:
             WrappedValuesNeeded: the template must be compiled again for values that are text and number.
         """
         self._budget.left = MAX_OUTPUT
+        self._budget.is_plain = True
         self._filters.set_locale(locale)
         fuel = MAX_STEPS * (COERCION_STEP_FACTOR if name in self._with_coercion else 1)
         if fuel != self._fuel:
@@ -170,6 +171,11 @@ class Engine:
         # This is safe in HTML without escaping, and programs that rewrite links look for plain URLs.
         return _ESCAPED_SLASH.sub("/", shown) if name.endswith(".html") else shown
 
+    @property
+    def has_printed_plain_values(self) -> bool:
+        """Whether the latest rendering has printed only texts and numbers: no null, list or object."""
+        return self._budget.is_plain
+
     def variable_names(self, source: str) -> set[str]:
         """The names of the variables that a source reads."""
         return self._environment.undeclared_variables_in_str(source) - self._environment.globals.keys()
@@ -195,9 +201,12 @@ class _OutputBudget:
 
     def __init__(self) -> None:
         self.left = MAX_OUTPUT
+        self.is_plain = True
 
     def spend(self, value: Any) -> Any:  # noqa: ANN401 - templates print anything
         """Count a printed value against the output limit, and return it. None becomes an empty string."""
+        if not isinstance(value, (str, int, float)):
+            self.is_plain = False
         if value is None:
             return ""
         self.left -= len(value if isinstance(value, str) else str(value))

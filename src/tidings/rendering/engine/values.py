@@ -1,8 +1,8 @@
 """Replaces variables that the engine would misunderstand: nulls, and objects with fields named like methods.
 
 The engine prints null as nothing or as "None", and does not apply defaults to it. So sources that are
-rendered with nulls get their own defaults. If they can read a null, they are rendered a second time with
-markers instead of nulls. A marker in the result shows which variable would have left an empty space.
+rendered with nulls get their own defaults. If they may have printed a null, they are rendered a second
+time with markers instead of nulls. A marker in the result shows which variable has left an empty space.
 The text always comes from the first time, because the engine sorts and groups markers differently.
 
 If `order` has no field `items`, the engine finds the method: `order.items` would be true, and printed as
@@ -10,11 +10,11 @@ Python shows it. Calls of methods, such as `order.items()`, still work.
 """
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 from urllib.parse import quote
 
-from tidings.rendering.syntax.tags import STRING, TAGS, tag_contents
+from tidings.rendering.syntax.tags import EXPANDED_FIRST_NAME, STRING, TAGS, tag_contents
 
 DEFAULT = "default_for_null"
 """The filter that replaces `default`."""
@@ -34,6 +34,13 @@ _MARK = re.compile(f"(?:{_BEGIN}|{_BEGIN_IN_URL})(\\d{{1,9}})(?:{_END}|{quote(_E
 _DEFAULTS = re.compile(rf"{STRING}|(\|\s*)(?:default|d)\b(?!\s*\(\s*none\s*\))", re.DOTALL | re.IGNORECASE)
 _LETTER = r"[\w\x80-\U0010ffff]"  # `\w` lacks the combining marks of scripts such as Devanagari
 _NAME_WITH_FIELD = re.compile(rf"({_LETTER}+)(?:\.((?!\d){_LETTER}+))?")
+_PASSING = re.compile(
+    rf"[-+]?(?:{STRING}|[\s(,]|\)(?!\s*+\()|\{{\}}|is defined\b"
+    r"|\|default\(|\|text\b(?!\s*+\()"
+    r"|(?:and|or|not|if|elif|else)\b|(?!(?:is|in|set|with)\b)\.?\w++(?!\s*+\())*+[-+]?",
+    re.DOTALL,
+)
+"""A tag that only tests values, gives them a default, or prints them. It cannot turn a null into a text."""
 
 ReadVariables = dict[str, set[str] | None]
 """Names of variables, each with the fields that a source reads; None means all."""
@@ -164,14 +171,25 @@ def find_read_variables(sources: Sequence[str]) -> ReadVariables:
     Only nulls in these need the extra rendering that detects printed nulls. The result may contain too many
     names, because every word inside `{{ }}` or `{% %}` is taken for a variable.
     """
+    return _find_names(code for source in sources for _, code in tag_contents(source))
+
+
+def find_changed_variables(sources: Sequence[str]) -> ReadVariables:
+    """Like `find_read_variables`, but only in the tags that can turn a null into something else."""
+    codes = (code for source in sources for _, code in tag_contents(source))
+    return _find_names(
+        code.replace(EXPANDED_FIRST_NAME, "") for code in codes if not _PASSING.fullmatch(code)
+    )
+
+
+def _find_names(codes: Iterable[str]) -> ReadVariables:
     watched: ReadVariables = {}
-    for source in sources:
-        for _, code in tag_contents(source):
-            for name, field in _NAME_WITH_FIELD.findall(code):
-                if not field or field in METHODS:
-                    watched[name] = None
-                elif (fields := watched.setdefault(name, set())) is not None:
-                    fields.add(field)
+    for code in codes:
+        for name, field in _NAME_WITH_FIELD.findall(code):
+            if not field or field in METHODS:
+                watched[name] = None
+            elif (fields := watched.setdefault(name, set())) is not None:
+                fields.add(field)
     return watched
 
 
