@@ -15,6 +15,8 @@ SHORTEST_STEP = timedelta(seconds=0.1)
 """A step that ends the waits for fuller batches, and that is shorter than any time limit."""
 POLL = timedelta(seconds=5)
 """The longest interval at which services ask each other for changes, such as erasures and new time zones."""
+WAKING_STEPS = (timedelta(seconds=1), timedelta(seconds=1))
+"""A resting process notices a write, and then starts its jobs in turn. Each jump only ends one such wait."""
 SOON = timedelta(seconds=10)
 """Work that waits no longer than this is under way, such as a chat message that waits for its turn."""
 LONGEST_PAUSE = timedelta(seconds=75)
@@ -74,7 +76,8 @@ class Settler:
             limit = max(goal, self._clock.now()) + LONGEST_SETTLING
             while True:
                 before = await self._read_progress(down)
-                await self._step(max(POLL, goal - self._clock.now()))
+                for step in (max(POLL, goal - self._clock.now()), *WAKING_STEPS):
+                    await self._step(step)
                 had_work = await self._finish_work(down, limit, LONGEST_PAUSE if recovering else SOON)
                 changes = dict((await self._read_progress(down)).items() - before.items())
                 if not had_work and not changes:
