@@ -107,7 +107,7 @@ async def test_slow_uploads_keep_nobody_waiting(stack):
 async def test_login_code_passes_waiting_bodies(stack):
     """While the memory is taken, a login code is sent. A large request continues when a turn ends."""
     async with AsyncExitStack() as uploads:
-        for _ in range(9):
+        for _ in range(4):
             await uploads.enter_async_context(
                 stalled_upload(
                     stack, "/v1/notifications", "application/json", sent=15 * MIB, announced=16 * MIB

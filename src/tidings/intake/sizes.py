@@ -13,10 +13,12 @@ MAX_EMAIL_BYTES = 20 * 1024 * 1024
 """The API takes 10 MiB of attachments. Base64 in lines makes that 13.7 MiB, and the text needs room too."""
 MAX_TOGETHER_BYTES = 128 * 1024 * 1024
 """Large emails wait for their turns long before this limit, so it is for the many small ones."""
-MAX_SENDING_BYTES = 56 * MIB
+MAX_SENDING_BYTES = 48 * MIB
 """An email is in memory about four times while it is sent."""
 WAIT_SECONDS = 120.0
 """Many programs never repeat an email. They should wait three minutes (RFC 5321, section 4.5.3.2.5)."""
+_ARRIVING = Demand(MAX_SENDING_BYTES, peak=MAX_SENDING_BYTES + SEND_BYTES)
+"""The size of an email is unknown until its end. In a shared process, the gateway takes a turn for it too."""
 _ENDS = b"\r\n.\r\n"
 _SINGLE_DOT_AFTER_LF = re.compile(rb"\n\.(?<!\r\n\.)(?!\.)")
 
@@ -88,19 +90,18 @@ class Reservation:
             self.refusal = _no_memory_error()
         elif self.refusal is None:
             self.size += size
-        await self._take_turn(self.size, own=MAX_SENDING_BYTES)
+        await self._take_turn(_ARRIVING.share_of(self.size), _ARRIVING)
         return self.refusal is None
 
     async def complete(self) -> None:
         """Wait for the memory to send the email."""
         own = min(4 * self.size, MAX_SENDING_BYTES)
-        await self._take_turn(own, own=own)
+        await self._take_turn(own, Demand(own, peak=own + SEND_BYTES))
 
-    async def _take_turn(self, size: int, *, own: int) -> None:
-        """In a shared process, the gateway takes a turn for the email too."""
+    async def _take_turn(self, size: int, demand: Demand) -> None:
         try:
             if self.refusal is None and self.size > LARGE_BYTES:
-                await self._memory.turns.take(self, size, Demand(own, peak=own + SEND_BYTES), WAIT_SECONDS)
+                await self._memory.turns.take(self, size, demand, WAIT_SECONDS)
         except Unavailable:
             self.refusal = _no_memory_error()
         if self.refusal is not None:

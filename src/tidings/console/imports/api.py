@@ -55,6 +55,7 @@ INTERRUPTED: Final = (
 )
 NEEDS_LIST: Final = "These people are added to no list, so choose another category"
 TOO_SLOW: Final = "Tidings did not respond in time. Try again. If this is a large .xlsx file, save it as CSV"
+_MAX_WORKBOOK_FORM: Final = 17 * 1024**2
 
 routes = Routes("/import-people")
 
@@ -72,8 +73,8 @@ async def ask_for_file(
 
 
 def _estimate_memory(_scope: HTTPScope, size: int) -> Demand:
-    """The console keeps the file while the user service imports it, possibly as a workbook."""
-    return Demand(size, peak=2 * size + WORKBOOK_BYTES)
+    """The console keeps the file while the user service imports it. A workbook needs the most."""
+    return Demand(size, peak=2 * min(size, _MAX_WORKBOOK_FORM) + WORKBOOK_BYTES)
 
 
 @routes.post(request_max_body_size=(MAX_MIB + 1) * 1024**2, opt={TAKES_TURNS: _estimate_memory})

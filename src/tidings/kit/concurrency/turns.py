@@ -13,7 +13,7 @@ MAX_LASTING_BYTES: Final = 72 * MIB
 """Enough for the largest import. It leaves room for the largest email over SMTP."""
 LARGE_BYTES: Final = MIB
 """Smaller bodies take no turn."""
-SEND_BYTES: Final = 64 * MIB
+SEND_BYTES: Final = 72 * MIB
 """The memory for accepting the largest request to notify."""
 WORKBOOK_BYTES: Final = 144 * MIB
 """The memory for reading the largest workbook."""
@@ -31,12 +31,16 @@ class Demand(NamedTuple):
     peak: int
     lasting: bool = False
 
+    def share_of(self, received: int) -> int:
+        """The bytes to hold while a body arrives. Its parts count twice, because they will be joined."""
+        return min(2 * received, self.own)
+
 
 class Turns:
     """Shares `MAX_BYTES` among holders whose memory grows, such as bodies that are arriving.
 
     A holder only grows while its whole demand fits beside all others. So the last one that grew can always
-    finish, and a slow one holds no more than it has received.
+    finish, and a slow one holds only a share for what it has received.
     """
 
     def __init__(self) -> None:

@@ -67,7 +67,8 @@ def limit_bodies(app: ASGIApp, seconds: float, turns: Turns) -> ASGIApp:
             scope["state"].clear()  # it contains the body, and the connection keeps its last scope
             if body.size >= LARGE_BYTES:
                 # The traceback of a failed request keeps its body in memory until the garbage collector runs.
-                get_running_loop().call_soon(gc.collect, 1)
+                # A request with a turn may have waited, so its objects can be in the oldest generation.
+                get_running_loop().call_soon(gc.collect, 2 if body.has_turn else 1)
         if must_drain:
             await body.discard(seconds)
             await send({"type": "http.response.body", "body": b"", "more_body": False})
@@ -90,6 +91,7 @@ class _TimedBodyReader:
         self._wait: Timeout | None = None
         self._is_refused = False
         self.has_response = False
+        self.has_turn = False
         self.is_complete = False
         self.size = 0
 
@@ -125,7 +127,9 @@ class _TimedBodyReader:
         """Wait for the memory of what has arrived. Meanwhile, the connection is not read."""
         announced = dict(self._scope["headers"]).get(b"content-length", sys.maxsize)
         demand = rule(self._scope, self.size if self.is_complete else int(announced))
-        await self._turns.take(self, demand.own if self.is_complete else self.size, demand)
+        size = demand.own if self.is_complete else demand.share_of(self.size)
+        await self._turns.take(self, size, demand)
+        self.has_turn = True
         self._left = min(self._left, self._seconds)  # a sender that has vanished must not keep its bytes
 
     async def _receive_in_time(self) -> ReceiveMessage:

@@ -152,10 +152,11 @@ _Opening = AbstractAsyncContextManager[Grid | TextFile]
 
 def _estimate_memory(scope: HTTPScope, size: int) -> Demand:
     """An upload counts as memory, because the only writable folder of a container is usually a tmpfs."""
-    if Request(scope).content_type[0] == XLSX:
+    media_type, _ = Request(scope).content_type
+    if media_type == XLSX:
         own = min(size, MAX_PACKED)
         return Demand(own, peak=own + WORKBOOK_BYTES, lasting=True)
-    own = min(size, MAX_BYTES)
+    own = min(8 * size if media_type == JSON else size, MAX_BYTES)  # a JSON list is parsed at once
     return Demand(own, peak=own, lasting=True)
 
 

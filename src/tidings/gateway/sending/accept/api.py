@@ -88,7 +88,7 @@ def render_body_too_large(
 
 def estimate_memory(_scope: HTTPScope, size: int) -> Demand:
     """A file is in memory as the body, as JSON, as bytes, and on its way to PostgreSQL."""
-    own = min(4 * size, SEND_BYTES)
+    own = min(5 * size, SEND_BYTES)
     return Demand(own, peak=own)
 
 
