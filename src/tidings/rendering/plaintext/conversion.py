@@ -313,7 +313,8 @@ class _HtmlConverter:
             tests = (f'({tag[2:-2]})|text|trim == ""' for tag in TAGS.findall(start))
             can_repeat = "{%" not in start and not has_side_effect(start)
             self._out.exact &= can_repeat and len(parts) <= first + _FEW_PARTS
-            parts[-1] += f'{{{{ "{_EMPTY_CELL}" if {" and ".join(tests)} }}}}' if self._out.exact else ""
+            if self._out.exact:  # Without `else`, the renderer would search the text for a printed null.
+                parts[-1] += f'{{{{ "{_EMPTY_CELL}" if {" and ".join(tests)} else "" }}}}'
         if cell.name == "th" or self._open[-2].name == "thead":
             table.headed.add(column)
             table.last = max(table.last, column)
