@@ -9,13 +9,16 @@ from playwright.async_api import expect
 from support.polling import eventually
 from tidings.client.sdk import Tidings
 from tidings.console.callbacks.words import arrived, not_taken, undone
+from tidings.console.layout.submitting import submit
 from tidings.contracts.callbacks import (
     CallbackBacklog,
     CallbackEndpointPatch,
     DeliveryStatus,
     EndpointStatus,
+    EventType,
     NewCallbackEndpoint,
 )
+from tidings.contracts.codes import Channel
 
 
 @pytest.fixture
@@ -135,6 +138,51 @@ async def test_test_event_for_a_hanging_receiver(page, receiver, tidings):
     await page.get_by_role("button", name="Send a test event").click()
     await page.get_by_text(re.compile(r"was not delivered\. 127\.0\.0\.1\S* did not answer")).wait_for()
     await tidings.callbacks.delete(endpoint.id)
+
+
+@pytest.mark.long
+async def test_endpoint_is_changed_and_deleted(page, check, receiver, tidings):
+    """An admin edits an endpoint, replaces its secret, disables and deletes it. The last three ask first."""
+    new = NewCallbackEndpoint(url=receiver.url, events=[EventType.BOUNCED], channels=[Channel.EMAIL])
+    endpoint = await tidings.callbacks.create(new)
+    await page.goto(f"/callbacks/{endpoint.id}")
+    await page.get_by_role("link", name="Edit").click()
+    await page.get_by_label("Description").fill("x" * 501)
+    await page.get_by_role("button", name="Save endpoint").click()
+    await page.get_by_text("A description can have up to 500 characters.").wait_for()
+    await check()
+    await page.get_by_label("Description").fill("Orders")
+    await page.get_by_label("URL").fill(f"{receiver.url}/new")
+    await page.get_by_role("button", name="Save endpoint").click()
+    await page.get_by_role("heading", name=f"{receiver.url}/new").wait_for()
+    found = await tidings.callbacks.read(endpoint.id)
+    assert (found.description, found.events, found.channels) == ("Orders", new.events, new.channels)
+
+    await page.get_by_text("Replace secret", exact=True).click()
+    await page.get_by_role("button", name="Replace the secret").click()
+    await page.get_by_text("The old secret works for 24 more hours").wait_for()
+    secret = await page.locator("#secret").inner_text()
+    assert secret.startswith("whsec_")
+    assert secret != endpoint.secret
+
+    await page.get_by_role("link", name="Open the endpoint").click()
+    await page.get_by_text("Disable", exact=True).click()
+    await page.get_by_role("button", name="Disable the endpoint").click()
+    await page.get_by_text("It was disabled by its owner").wait_for()
+    await page.get_by_text("Delete", exact=True).click()
+    await page.get_by_text("including all that were not delivered").wait_for()
+    await check()
+    assert (await tidings.callbacks.read(endpoint.id)).status is EndpointStatus.DISABLED
+    await page.get_by_role("button", name="Delete the endpoint").click()
+    await page.wait_for_url("**/callbacks")
+    assert endpoint.id not in [one.id async for one in tidings.callbacks.find()]
+
+
+@pytest.mark.long
+async def test_rejections_name_no_python_types(tidings):
+    """Every form words the API's message about a wrong text for people."""
+    rejection = await submit(tidings.callbacks.create(NewCallbackEndpoint(url="shop")))
+    assert rejection.faults()["url"].startswith("Enter a text that is an http or https URL")
 
 
 def test_count_of_undelivered_events():

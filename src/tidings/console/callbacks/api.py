@@ -19,9 +19,15 @@ from tidings.console.layout import datetimes
 from tidings.console.layout.forms import Form, whole_number
 from tidings.console.layout.pages import redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
-from tidings.console.layout.submitting import Rejection, submit
+from tidings.console.layout.submitting import INVALID_FIELDS, Rejection, submit
 from tidings.console.layout.words import indented
-from tidings.contracts.callbacks import CallbackTest, DeliveryStatus, EventType, NewCallbackEndpoint
+from tidings.contracts.callbacks import (
+    CallbackEndpointPatch,
+    CallbackTest,
+    DeliveryStatus,
+    EventType,
+    NewCallbackEndpoint,
+)
 from tidings.contracts.keys import ApiKey
 from tidings.contracts.scopes import Scope
 from tidings.kit.http.routes import Routes
@@ -29,6 +35,10 @@ from tidings.kit.ids import uuid_of
 
 EVENTS: Final = [event.value for event in EventType if event not in {EventType.EVERY, EventType.TEST}]
 MAX_KEYS: Final = 200
+_FAULTS: Final = {
+    "url": "This is not a URL, such as https://shop.example.com/tidings.",
+    "description": "A description can have up to 500 characters.",
+}
 
 routes = Routes("/callbacks")
 
@@ -65,6 +75,27 @@ async def resume(endpoint_id: FromPath[str], context: SignedIn) -> Redirect:
     """End the suspension of an endpoint."""
     await context.tidings.callbacks.resume(_parse_id(endpoint_id))
     return redirect(f"/callbacks/{endpoint_id}")
+
+
+@routes.post("/{endpoint_id:str}/disable")
+async def disable(endpoint_id: FromPath[str], context: SignedIn) -> Redirect:
+    """Stop sending to an endpoint, and keep its events."""
+    await context.tidings.callbacks.change(_parse_id(endpoint_id), CallbackEndpointPatch(enabled=False))
+    return redirect(f"/callbacks/{endpoint_id}")
+
+
+@routes.post("/{endpoint_id:str}/secret")
+async def replace_secret(endpoint_id: FromPath[str], context: SignedIn) -> Response[str]:
+    """Generate a new secret, and show it once."""
+    rotated = await context.tidings.callbacks.rotate_secret(_parse_id(endpoint_id))
+    return context.render("callbacks/secret.html", endpoint=rotated)
+
+
+@routes.post("/{endpoint_id:str}/delete")
+async def delete(endpoint_id: FromPath[str], context: SignedIn) -> Redirect:
+    """Delete an endpoint with its events."""
+    await context.tidings.callbacks.delete(_parse_id(endpoint_id))
+    return redirect("/callbacks")
 
 
 @routes.post("/{endpoint_id:str}/recover")
@@ -179,13 +210,47 @@ def _parse_id(text: str) -> UUID:
 async def ask_for_endpoint(context: SignedIn) -> Response[str]:
     """The form for a new endpoint."""
     context.require(Scope.CALLBACKS_WRITE)
-    return await _render_new_endpoint_form(context, Form({}))
+    return await _render_form(context, Form({}))
 
 
 @routes.post("/new")
 async def add_endpoint(context: SignedIn) -> Response[str]:
-    """Add the endpoint, and show its secret. No other page shows the secret."""
-    form = context.form
+    """Add the endpoint, and show its secret once."""
+    asked = _read_form(context.form, NewCallbackEndpoint)
+    if isinstance(asked, dict):
+        return await _render_form(context, context.form, faults=asked)
+    added = await submit(context.tidings.callbacks.create(asked))
+    if isinstance(added, Rejection):
+        return await _render_form(context, context.form, faults=added.faults())
+    return context.render("callbacks/secret.html", endpoint=added)
+
+
+@routes.get("/{endpoint_id:str}/edit")
+async def ask_for_changes(endpoint_id: FromPath[str], context: SignedIn) -> Response[str]:
+    """The form that changes an endpoint."""
+    context.require(Scope.CALLBACKS_WRITE)
+    found = await context.tidings.callbacks.read(_parse_id(endpoint_id))
+    texts = {"url": [found.url], "description": [found.description or ""]}
+    events = [] if EventType.EVERY in found.events else found.events
+    form = Form({**texts, "events": events, "channels": found.channels})
+    return await _render_form(context, form, editing=found.id)
+
+
+@routes.post("/{endpoint_id:str}/edit")
+async def change_endpoint(endpoint_id: FromPath[str], context: SignedIn) -> Response[Any]:
+    """Save an endpoint's URL, description, events and channels."""
+    its_id = _parse_id(endpoint_id)
+    asked = _read_form(context.form, CallbackEndpointPatch)
+    if isinstance(asked, dict):
+        return await _render_form(context, context.form, editing=its_id, faults=asked)
+    changed = await submit(context.tidings.callbacks.change(its_id, asked), only=(INVALID_FIELDS,))
+    if isinstance(changed, Rejection):
+        return await _render_form(context, context.form, editing=its_id, faults=changed.faults())
+    return redirect(f"/callbacks/{its_id}")
+
+
+def _read_form[T](form: Form, kind: type[T]) -> T | dict[str, str]:
+    """The request that the form describes, or its fault by the name of the field."""
     typed: dict[str, object] = {
         "url": form.text("url").strip(),
         "description": form.text("description").strip() or None,
@@ -195,26 +260,27 @@ async def add_endpoint(context: SignedIn) -> Response[str]:
     if owner := form.text("owner"):
         typed["owner"] = owner
     try:
-        asked = msgspec.convert(typed, NewCallbackEndpoint)
-    except msgspec.ValidationError:
-        fault = "This is not a URL, such as https://shop.example.com/tidings."
-        return await _render_new_endpoint_form(context, form, fault=fault)
-    added = await submit(context.tidings.callbacks.create(asked))
-    if isinstance(added, Rejection):
-        fault = " ".join(one.message for one in added.errors) or added.detail
-        return await _render_new_endpoint_form(context, form, fault=fault)
-    return context.render("callbacks/added.html", endpoint=added)
+        return msgspec.convert(typed, kind)
+    except msgspec.ValidationError as error:
+        faults = {name: fault for name, fault in _FAULTS.items() if f"`$.{name}`" in str(error)}
+        return faults or {"": "Choose the API key, events and channels from the lists."}
 
 
-async def _render_new_endpoint_form(context: RequestContext, form: Form, *, fault: str = "") -> Response[str]:
+async def _render_form(
+    context: RequestContext, form: Form, *, editing: UUID | None = None, faults: dict[str, str] | None = None
+) -> Response[str]:
+    # A choice that the form left out would be lost, and no choice at all means all.
+    events = dict.fromkeys([*EVENTS, *form.texts("events")])
+    channels = dict.fromkeys([*context.channels, *form.texts("channels")])
     return context.render_form(
-        "callbacks/new.html",
+        "callbacks/form.html",
+        editing=editing,
         typed={name: form.text(name) for name in ("url", "description", "owner")},
         chosen=[*form.texts("events"), *form.texts("channels")],
-        events=EVENTS,
-        channels=[str(channel) for channel in context.channels],
-        keys=await _fetch_selectable_keys(context),
-        fault=fault,
+        events=list(events),
+        channels=[str(channel) for channel in channels],
+        keys=[] if editing else await _fetch_selectable_keys(context),
+        faults=faults or {},
     )
 
 

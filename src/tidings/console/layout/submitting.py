@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Final
 
+from msgspec.structs import replace
+
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.kit.errors import FieldFault, Problem
 
@@ -58,7 +60,13 @@ async def submit[T](call: Awaitable[T], *, only: Kinds = (), unless: Kinds = ())
         problem = error.problem
         if _is_one_of(problem, unless) or (only and not _is_one_of(problem, only)):
             raise
-        return Rejection(problem.code, problem.detail, problem.errors)
+        errors = [replace(one, message=_for_people(one.message)) for one in problem.errors]
+        return Rejection(problem.code, _for_people(problem.detail), errors)
+
+
+def _for_people(message: str) -> str:
+    """The API's message about a text that has the wrong form, without the name of a Python type."""
+    return message.replace("Expected `str` ", "Enter a text ")
 
 
 async def or_none[T](call: Awaitable[T], *, only: Kinds = ()) -> T | None:
