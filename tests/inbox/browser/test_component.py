@@ -225,11 +225,24 @@ async def test_languages(site: Site) -> None:
     assert names == TITLES
 
 
-async def test_heading_is_whole_on_a_phone(site: Site) -> None:
-    """At 360 px, "Mark all as read" wraps before the heading loses a letter."""
+async def test_double_click_archives_one_message(site: Site) -> None:
+    """The second click does not reach the message that has moved under the pointer."""
+    for title in ("Older", "Newer"):
+        await site.ring(title)
+    page = await site.open()
+    await opened(page)
+    await page.get_by_role("button", name="Move to archive").first.dblclick()
+    await expect(page.locator('[part~="title"] bdi')).to_have_text(["Older"])
+    await page.get_by_role("button", name="Archive", exact=True).click()
+    await expect(page.locator('[part~="title"] bdi')).to_have_text(["Newer"])
+
+
+@pytest.mark.parametrize("width", [320, 360])
+async def test_heading_is_whole_on_a_phone(site: Site, width: int) -> None:
+    """On a narrow screen, "Mark all as read" wraps before the heading loses a letter."""
     await site.ring()
     page = await site.open()
-    await page.set_viewport_size({"width": 360, "height": 640})
+    await page.set_viewport_size({"width": width, "height": 640})
     for language in LANGUAGES:
         await page.evaluate("(lang) => { document.querySelector('tidings-inbox').lang = lang }", language)
         await opened(page)

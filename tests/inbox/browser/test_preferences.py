@@ -1,6 +1,8 @@
 """The bell of a product in which people work together: workspaces, tabs, icons, mutes and preferences."""
 
 import json
+import re
+from uuid import uuid4
 
 import pytest
 from playwright.async_api import Page, Route, expect
@@ -136,6 +138,23 @@ async def test_mutes_and_preferences(site: Site) -> None:
     assert (choice["every"], choice["push"], choice.get("email")) == ("day", False, None)
     await page.keyboard.press("Escape")
     assert await focus_in(page) == "Notifications. Unread: 1"
+
+
+async def test_mutes_of_ids_have_names(site: Site) -> None:
+    """A mute is named by a message, also if the list does not show it. An empty tab has nothing to mark."""
+    site.preferences, known, unknown = True, f"workspace:4/{uuid4()}", f"workspace:4/{uuid4()}"
+    page = await in_workspace(site)
+    await site.installation.notify(site.person, "Lamp", category="comments", topic=known)
+    await expect(bell_of(page)).to_have_accessible_name("Notifications. Unread: 1")
+    mutes = [{"topic": known}, {"topic": unknown}]
+    await page.evaluate(f"(add) => {ELEMENT}.inbox.changeMutes({{ add }})", mutes)
+    await opened(page)
+    await page.get_by_role("button", name="Orders").click()
+    await page.get_by_text("No notifications yet").wait_for()
+    await expect(page.get_by_role("button", name="Mark all as read")).to_be_hidden()
+    await page.get_by_role("button", name="Preferences").click()
+    await page.get_by_text(re.compile(r"^Lamp · \w+ \d+, \d{4}$")).wait_for()
+    await page.get_by_text(f"Topic muted …{unknown[-4:]}").wait_for()
 
 
 async def test_muted_prefix(site: Site) -> None:

@@ -12,8 +12,10 @@ from playwright.async_api import Browser, expect
 
 from inbox.browser.shop import Site, bell_of, opened
 from support.hosted import HostedStack
+from support.polling import eventually
 from support.timeouts import TIMEOUT
 
+STATE = "document.querySelector('tidings-inbox').inbox.getState()"
 APPLICATION = """
 import sys
 from tidings_client import tidings
@@ -57,3 +59,24 @@ async def test_withdrawn_comment_leaves_open_bells(stack: HostedStack, site: Sit
     for page in pages:
         await expect(page.get_by_role("listitem")).to_have_text([re.compile("Kept")])
         await expect(bell_of(page)).to_have_accessible_name("Notifications. Unread: 1")
+
+
+async def test_withdrawn_message_leaves_without_a_stream(site: Site) -> None:
+    """Marking all as read changes nothing on the server, but shows the bell that something else has."""
+    await site.context.route("**/v1/inbox/stream*", lambda route: route.abort())
+    api = site.installation.api
+    deleted = await site.ring("Deleted")
+    await site.ring("Kept")
+    page = await site.open()
+    await opened(page)
+    await eventually(lambda: page.evaluate(f"{STATE}.counts.unseen === 0"))
+    await page.get_by_role("button", name="Mark as read").first.click()
+    await expect(bell_of(page)).to_have_accessible_name("Notifications. Unread: 1")
+    await site.context.route("**/v1/inbox/counts*", lambda route: route.abort())
+
+    request_id = (await api.get(f"/v1/notifications/{deleted}")).json()["request_id"]
+    withdrawal = {"request_ids": [request_id], "withdraw": True}
+    assert (await api.post("/v1/notifications/cancel", json=withdrawal)).json()["withdrawn"] == 1
+    await page.get_by_role("button", name="Mark all as read").click()
+
+    await expect(page.locator('[part~="title"] bdi')).to_have_text(["Kept"])

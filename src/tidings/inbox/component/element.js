@@ -327,7 +327,9 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     settings.hidden = !isList || !hasPreferences || counts.revision < 0;
     for (const tab of tabs) tab.ariaPressed = String(tab.value === (category ?? ""));
     for (const filter of filters) filter.ariaPressed = String(filter.name === status);
-    readAll.hidden = !isList || status === "archived" || counts.unread === 0;
+    // The counts include all categories.
+    const isAllRead = counts.unread === 0 || (!hasMore && items?.every((item) => item.read_at));
+    readAll.hidden = !isList || status === "archived" || Boolean(isAllRead);
     more.hidden = !hasMore;
     list.ariaBusy = String(!items && !error);
     const kind = error ? "failed" : items?.length === 0 && !hasMore ? status : "";

@@ -202,6 +202,11 @@ export class Inbox {
     return mutes;
   }
 
+  /** The newest item about a topic, whatever the list shows; null if there is none outside the archive. */
+  async newestAbout(topic) {
+    return (await this.#ask(`?${new URLSearchParams({ topic, limit: 1 })}`)).items[0] ?? null;
+  }
+
   /** Add and remove mutes: `{ add: [{ topic }], remove: [] }`. */
   changeMutes(changes) {
     return this.#ask("/mutes", { method: "POST", body: changes });
@@ -340,10 +345,7 @@ export class Inbox {
     const sent = turn.then(async () => {
       const { counts } = await save(connection, path, { method, body });
       if (!isCurrent()) return;
-      // If nothing else has changed, the list is complete without loading it again.
-      if (counts.revision <= this.#listed + 1) this.#listed = counts.revision;
-      // Older items take the place of a list that the person has emptied.
-      if (this.#state.hasMore && this.#state.items.length === 0) this.#listed = -1;
+      // A new revision loads the list again: it may come from another change, if this one had no effect.
       this.#feed?.share(counts);
     });
     this.#writing = Promise.all([this.#writing, sent.catch(() => { this.#listed = -1; })]).then(() => {});

@@ -6,6 +6,8 @@ import { Obstacles } from "./obstacles.js";
 
 const FREQUENCIES = ["now", "hour", "day", "week"];
 const DURATIONS = { s: "second", m: "minute", h: "hour", d: "day" };
+const BARE_ID = /[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}|^[0-9/]+$/i; // as on the recipients' pages
+const MAX_LOOK_UPS = 20; // of the messages that name mutes
 
 /**
  * Switches for channels and categories, the frequency of digests, and muted topics. Each change is saved immediately.
@@ -194,17 +196,22 @@ export class Preferences {
       const toggle = button("unmute", "", () => this.#attempt(this.#mutes.set(mute, !this.#mutes.has(mute))));
       toggle.setAttribute("aria-describedby", `mute-${index}`);
       this.#updates.push(() => (toggle.textContent = this.#texts[this.#mutes.has(mute) ? "unmute" : "undo"]));
-      return make("li", { part: "mute" }, make("bdi", { id: `mute-${index}` }, this.#nameOf(mute)), toggle);
+      const name = make("bdi", { id: `mute-${index}` }, this.#nameOf(mute));
+      if (index < MAX_LOOK_UPS && !mute.topic.endsWith("/")) {
+        this.#inbox.newestAbout(mute.topic).then((item) => (name.textContent = this.#nameOf(mute, item)), () => {});
+      }
+      return make("li", { part: "mute" }, name, toggle);
     });
     return rows.length > 0 ? [section({ name: this.#texts.mutes }, make("ul", {}, ...rows))] : [];
   }
 
-  /** Topics are names for programs, so the title of a message is better, if the list has one. */
-  #nameOf({ topic, category, channel }) {
+  /** Topics are names for programs, so the title and date of a message are better, if there is one. */
+  #nameOf({ topic, category, channel }, item = this.#inbox.getState().items?.find((one) => one.topic === topic)) {
     const { categories, channels } = this.#choices;
     const kind = categories.find((one) => one.id === category)?.name ?? category;
-    const title = this.#inbox.getState().items?.find((item) => item.topic === topic)?.title;
-    return [title ?? topic, kind, channels[channel] ?? channel].filter(Boolean).join(" · ");
+    const day = item && new Date(item.created_at).toLocaleDateString(this.#locale, { dateStyle: "medium" });
+    const name = BARE_ID.test(topic) ? `${this.#texts.muted} …${topic.replace(/\/$/, "").slice(-4)}` : topic;
+    return [item?.title ?? name, day, kind, channels[channel] ?? channel].filter(Boolean).join(" · ");
   }
 
   /** The person's choices about a category, or about whole channels. */

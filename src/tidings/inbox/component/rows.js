@@ -22,6 +22,7 @@ export class Rows {
     this.#sizes = new ResizeObserver(() => requestAnimationFrame(() => this.forEach((row) => row.measure())));
     this.#sizes.observe(list);
     list.addEventListener("keydown", (event) => this.#move(event));
+    list.addEventListener("click", ignoreRepeated, { capture: true });
     document.addEventListener("visibilitychange", () => this.#watchAgain(), { signal: this.#ended.signal });
   }
 
@@ -91,4 +92,11 @@ export class Rows {
     event.preventDefault();
     rows[index].querySelector('[part~="link"]').focus();
   }
+}
+
+/** The second click of a double click would undo the first, or hit the row that has moved under the pointer. */
+function ignoreRepeated(event) {
+  if (event.detail < 2) return;
+  event.preventDefault();
+  event.stopPropagation();
 }

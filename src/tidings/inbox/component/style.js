@@ -178,6 +178,11 @@ select {
   [part~="close"] { display: block; }
   [part~="frequency"], [part~="mute"] { min-height: 40px; }
 }
+@media (max-width: 359px) {
+  [part~="header"] { flex-wrap: wrap; }
+  [part~="heading"] { flex-basis: 0; }
+  [part~="read-all"] { order: 1; flex-basis: 100%; max-width: none; padding-inline: 0; }
+}
 `;
 
 /** Strict content policies allow style sheets from a script, but no `style` elements. */

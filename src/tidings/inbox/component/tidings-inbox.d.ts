@@ -156,6 +156,8 @@ export class Inbox {
   changePreferences(patch: Partial<Preferences>): Promise<Preferences>;
   /** All mutes of the user. */
   mutes(): Promise<Mute[]>;
+  /** The newest item about a topic, whatever the list shows; null if there is none outside the archive. */
+  newestAbout(topic: string): Promise<Item | null>;
   changeMutes(changes: { add?: readonly Mute[]; remove?: readonly Mute[] }): Promise<unknown>;
 }
 
