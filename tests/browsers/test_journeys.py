@@ -23,6 +23,10 @@ NOTE_HIDDEN_MESSAGES = """() => {
   const { inbox } = document.querySelector("tidings-inbox");
   inbox.subscribe(({ items }) => document.hidden && localStorage.setItem("newest", items?.[0]?.title));
 }"""
+END_STREAM_ONCE_SEEN = """() => {
+  const { counts } = document.querySelector("tidings-inbox").inbox.getState();
+  return counts.unread === 1 && counts.unseen === 0 && dispatchEvent(new Event("pagehide"));
+}"""
 
 
 async def test_firefox(stack: Stack, shop: Shop) -> None:
@@ -30,6 +34,7 @@ async def test_firefox(stack: Stack, shop: Shop) -> None:
     async with open_firefox() as firefox:
         visitor = Visitor(firefox)
         await use_bell(visitor, stack, shop)
+        await mark_withdrawn_message(visitor, stack, shop)
         await miss_message_in_hidden_tab(visitor, stack, shop)
         await unsubscribe_and_return(visitor, stack, shop)
         await use_console(visitor, stack, shop)
@@ -40,6 +45,7 @@ async def test_webkit(stack: Stack, shop: Shop) -> None:
     async with open_webkit() as webkit:
         visitor = Visitor(webkit)
         await use_bell(visitor, stack, shop)
+        await mark_withdrawn_message(visitor, stack, shop)
         await unsubscribe_and_return(visitor, stack, shop)
         await use_console(visitor, stack, shop)
 
@@ -55,7 +61,7 @@ async def use_bell(visitor: Visitor, stack: Stack, shop: Shop) -> None:
         await visitor.sees("[part~=badge]", str(number))
     await expect_counts(stack, shop, unread=2, unseen=0)
 
-    await visitor.click("[part~=item]:first-child [name=archive]")
+    await visitor.click("[part~=item]:first-child [name=archive]", times=2)  # a double click archives one
     await expect_counts(stack, shop, unread=1, unseen=0)
     assert await visitor.texts("[part~=title] bdi") == ["Order 1"]
 
@@ -71,6 +77,23 @@ async def use_bell(visitor: Visitor, stack: Stack, shop: Shop) -> None:
 
     assert await visitor.follow("[part~=link]", "Order 1") == "/orders/1"
     await expect_counts(stack, shop, unread=0, unseen=0)
+
+
+async def mark_withdrawn_message(visitor: Visitor, stack: Stack, shop: Shop) -> None:
+    """A message is withdrawn while the bell has no stream. It leaves when the user marks all as read."""
+    request_id = uuid4().hex
+    await send(stack, shop, request_id=request_id, channel="inbox", content={"inbox": {"title": "Mistake"}})
+    await visitor.click("[part~=bell]")
+    await eventually(lambda: visitor.run(END_STREAM_ONCE_SEEN))
+    withdrawal = {"request_ids": [request_id], "withdraw": True}
+    (await stack.http.post(f"{stack.gateway}/v1/notifications/cancel", json=withdrawal)).raise_for_status()
+    await visitor.run("() => document.querySelector('tidings-inbox').inbox.markAllRead()")
+
+    async def has_left() -> bool:
+        return await visitor.texts("[part~=title] bdi") == ["Order 1"]
+
+    await eventually(has_left)
+    await visitor.driver.visit(shop.url)
 
 
 async def miss_message_in_hidden_tab(visitor: Visitor, stack: Stack, shop: Shop) -> None:
@@ -108,6 +131,9 @@ async def unsubscribe_and_return(visitor: Visitor, stack: Stack, shop: Shop) -> 
     await visitor.follow("button", "Unsubscribe")
     assert await send_news() == "suppressed"
 
+    # Back does not ask to send the form again.
+    await visitor.follow("a", "notification settings")
+    await visitor.go_back()
     await visitor.follow("a", "notification settings")
     await visitor.click("[role=group][aria-label='News and offers'] input")
     await visitor.follow("button", "Save")

@@ -49,7 +49,7 @@ class Visitor:
 
         await eventually(is_shown)
 
-    async def click(self, selector: str, text: str = "") -> None:
+    async def click(self, selector: str, text: str = "", *, times: int = 1) -> None:
         """Wait until an element is there and stands still, and click on its centre."""
         position = None
 
@@ -60,22 +60,26 @@ class Visitor:
 
         await eventually(stands_still)
         press = [{"type": "pointerDown", "button": 0}, {"type": "pointerUp", "button": 0}]
-        actions = [{"type": "pointerMove", "duration": 0, **position}, *press]
+        actions = [{"type": "pointerMove", "duration": 0, **position}, *press * times]
         await self.driver.perform({"type": "pointer", "id": "mouse", "actions": actions})
 
     async def follow(self, selector: str, text: str = "") -> str:
         """Click on an element, and wait for the page that it opens. Returns the path of that page."""
-
-        async def has_loaded() -> bool:
-            try:
-                return await self.run("() => !window.isLeft && document.readyState === 'complete'")
-            except WebDriverException:  # the old page ended while the script ran
-                return False
-
         await self.run("() => { window.isLeft = true; }")
         await self.click(selector, text)
-        await eventually(has_loaded)
+        await eventually(self._has_loaded)
         return await self.run("() => location.pathname")
+
+    async def go_back(self) -> None:
+        """Return to the page before, and wait until it has loaded."""
+        await self.run("() => { window.isLeft = true; setTimeout(() => history.back()); }")
+        await eventually(self._has_loaded)
+
+    async def _has_loaded(self) -> bool:
+        try:
+            return await self.run("() => !window.isLeft && document.readyState === 'complete'")
+        except WebDriverException:  # the old page ended while the script ran
+            return False
 
     async def type(self, selector: str, text: str) -> None:
         """Click into a field, and press the keys for a text."""

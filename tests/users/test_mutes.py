@@ -1,8 +1,11 @@
 """Mutes: through the API, by the link in a message, and in the preference centre."""
 
+import re
 from collections.abc import AsyncIterator, Awaitable, Callable
+from datetime import UTC, datetime
 from uuid import UUID, uuid4
 
+import asyncpg
 import httpx
 import pytest
 
@@ -274,7 +277,25 @@ async def test_pages_show_no_bare_ids(browser: httpx.AsyncClient, add_user: AddU
     muted = page_of(await browser.post(mute_path(SERVICE_SECRET, user_id, topic))).words
     assert "This topic Unmute Everything in this section Mute Everything in this workspace Mute" in muted
     listed = page_of(await browser.get(preferences_path(SERVICE_SECRET, user_id))).words
-    assert "This topic Unmute" in listed
+    assert re.search(r"This topic \w+ \d+, \d{4}, \d+:\d\d\s[AP]M UTC Unmute", listed)
+
+
+async def test_mutes_without_names_differ(
+    users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser, users_settings: UsersSettings
+) -> None:
+    """A mute of an id shows its time in the user's zone. Without a time, it shows the end of the id."""
+    user_id = await add_user(time_zone="Asia/Tokyo")
+    await change(users, user_id, add=[{"topic": "4711"}, {"topic": "990815"}])
+    connection = await asyncpg.connect(users_settings.database_url)
+    await connection.execute(
+        "update users.mutes set muted_at = case topic when '4711' then $2::timestamptz end "
+        "where user_id = $1",
+        UUID(user_id),
+        datetime(2026, 5, 3, 12, 30, tzinfo=UTC),
+    )
+    await connection.close()
+    words = page_of(await browser.get(preferences_path(SERVICE_SECRET, UUID(user_id)))).words
+    assert re.search(r"This topic May 3, 2026, 9:30\sPM Unmute This topic …0815 Unmute", words)
 
 
 async def test_preference_centre(

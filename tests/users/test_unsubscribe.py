@@ -91,6 +91,19 @@ async def test_unsubscribing(
         }
 
 
+async def test_browsers_get_the_result_of_a_form(
+    browser: httpx.AsyncClient, add_user: AddUser, news: str
+) -> None:
+    """They are redirected to it, so that Back and a reload do not send the form again."""
+    path = link(await add_user(), news)
+    for form, words in [({}, "Get these emails again"), ({"resume": "1"}, "You will get these emails again")]:
+        answer = await browser.post(
+            path, data=form, headers={"Sec-Fetch-Mode": "navigate"}, follow_redirects=True
+        )
+        assert [one.status_code for one in answer.history] == [303]
+        assert words in page_of(answer).words
+
+
 @pytest.mark.parametrize("category", ["news", None])
 async def test_subscribing_again(
     users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser, news: str, category: str | None

@@ -222,6 +222,7 @@ CREATE TABLE mutes (
     category text NOT NULL COLLATE pg_catalog."C",
     channel text NOT NULL COLLATE pg_catalog."C",
     unsubscribed_address bytea,
+    muted_at timestamptz DEFAULT now(),
     CONSTRAINT mutes_pkey PRIMARY KEY (user_id, topic, category, channel)
 );
 

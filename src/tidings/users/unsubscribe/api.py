@@ -1,10 +1,13 @@
 """Pages that a signed link opens to whoever holds it: there is no login, and so no cookie to be misused."""
 
 from collections.abc import Sequence
-from datetime import timedelta
+from datetime import datetime, timedelta
+from http import HTTPStatus
 from typing import Any
+from urllib.parse import quote
+from zoneinfo import ZoneInfo
 
-from babel.dates import format_timedelta
+from babel.dates import format_date, format_time, format_timedelta
 from babel.numbers import format_decimal
 from litestar import Request, Response
 from litestar.di import NamedDependency
@@ -22,14 +25,16 @@ from tidings.kit.http.problems import render_problem
 from tidings.kit.http.requests import UNLOGGED_PATH
 from tidings.kit.http.routes import Routes
 from tidings.kit.security.signed_links import InvalidLink
+from tidings.users.topics.store import key_of
 from tidings.users.unsubscribe.pages import page
 from tidings.users.unsubscribe.preference_centre import PreferenceCentre, RecipientVisit
 from tidings.users.unsubscribe.rules import PageSender, mute_id, submitted, switch_id
-from tidings.users.unsubscribe.words import Language, Words, filled, language_for, named
+from tidings.users.unsubscribe.words import Language, Words, filled, is_bare_id, language_for, named
 
 MAX_FORM_BYTES = 64 * 1024
 RESUME = "resume"
 """The name of the button that undoes. Mail programs and a form without it unsubscribe."""
+SAVED = "saved"
 
 Centre = NamedDependency[PreferenceCentre]
 PageRequest = Request[Any, Any, Any]
@@ -83,7 +88,8 @@ async def ask(token: FromPath[str], request: PageRequest, preference_centre: Cen
     visit = await preference_centre.open(UNSUBSCRIBE, token)
     if visit.offered:
         return await _mute_page(request, visit, preference_centre)
-    return await _unsubscribe_page(request, visit, preference_centre)
+    resumed = RESUME in request.query_params and visit.gets_them
+    return await _unsubscribe_page(request, visit, preference_centre, resumed=resumed)
 
 
 @routes.post("/unsubscribe/{token:str}")
@@ -94,10 +100,22 @@ async def stop(token: FromPath[str], request: PageRequest, preference_centre: Ce
     the recipient could choose, so it stops only the workspace of the email, if there is one.
     """
     try:
-        return await _apply_link(token, request, preference_centre)
+        response = await _apply_link(token, request, preference_centre)
     except Gone:
         # The user may have been erased during this request. The link then acts for its address.
-        return await _apply_link(token, request, preference_centre)
+        response = await _apply_link(token, request, preference_centre)
+    return _redirect_browser(request, response, token, RESUME if RESUME in await request.form() else "")
+
+
+def _redirect_browser(request: PageRequest, response: Response[str], token: str, done: str) -> Response[str]:
+    """Make a browser get the result of its form, so that Back does not ask to send the form again.
+
+    Mail programs must not be redirected (RFC 8058), and they do not navigate.
+    """
+    if request.headers.get("sec-fetch-mode") == "navigate" and response.status_code == HTTPStatus.OK:
+        response.status_code = HTTPStatus.SEE_OTHER
+        response.set_header("Location", f"./{quote(token, safe='')}{done and f'?{done}=1'}")
+    return response
 
 
 async def _apply_link(token: str, request: PageRequest, preference_centre: PreferenceCentre) -> Response[str]:
@@ -127,7 +145,7 @@ async def show_preferences(
 ) -> Response[str]:
     """The preference centre."""
     visit = await preference_centre.open(PREFERENCES, token)
-    return await _preferences_page(request, visit, preference_centre, saved=False)
+    return await _preferences_page(request, visit, preference_centre, saved=SAVED in request.query_params)
 
 
 @routes.post("/preferences/{token:str}")
@@ -138,7 +156,8 @@ async def save_preferences(
     form = await request.form()
     visit = await preference_centre.open(PREFERENCES, token)
     after = await preference_centre.save(visit, submitted(form))
-    return await _preferences_page(request, after, preference_centre, saved=True)
+    response = await _preferences_page(request, after, preference_centre, saved=True)
+    return _redirect_browser(request, response, token, SAVED)
 
 
 async def _apply_mute_form(
@@ -304,9 +323,31 @@ async def _preferences_page(
             "stop": filled(words.stop_all_of if only_sender else words.stop_all, sender=visit.sender.name),
             "switches": _list_switches(None, visit, language),
         },
-        "mutes": [_mute_row(one, visit, language, is_on=True) for one in await centre.mutes(visit)],
+        "mutes": await _list_mutes(visit, centre, language),
     }
     return page("preferences.html", language, values, sender=visit.sender)
+
+
+async def _list_mutes(
+    visit: RecipientVisit, centre: PreferenceCentre, language: Language
+) -> list[dict[str, object]]:
+    """The rows of the visitor's mutes. Those whose topics the page cannot name differ in a note."""
+    mutes = await centre.mutes(visit)
+    times = await centre.mute_store.read_times(visit.user.id) if mutes else {}
+    rows = []
+    for one in mutes:
+        note = _tell_apart(one, times.get(key_of(one)), visit, language) if is_bare_id(one.topic) else None
+        rows.append(_mute_row(one, visit, language, is_on=True) | {"note": note})
+    return rows
+
+
+def _tell_apart(mute: Mute, muted_at: datetime | None, visit: RecipientVisit, language: Language) -> str:
+    """When the mute was added. If that is not known, the end of its topic."""
+    if muted_at is None:
+        return f"…{mute.topic.removesuffix('/')[-4:]}"
+    local = muted_at.astimezone(ZoneInfo(visit.user.time_zone or "UTC"))
+    clock = format_time(local, "short", locale=language.tag) + ("" if visit.user.time_zone else " UTC")
+    return f"{format_date(local, locale=language.tag)}, {clock}"
 
 
 def _category_row(category: Category, visit: RecipientVisit, language: Language) -> dict[str, object]:

@@ -4,7 +4,7 @@ The path itself is the credential; the user service checks it.
 """
 
 from typing import Any
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
 from uuid import UUID
 
 import aiohttp
@@ -24,7 +24,9 @@ from tidings.kit.http.requests import UNLOGGED_PATH
 
 TIMEOUT = aiohttp.ClientTimeout(total=10)
 MAX_FORM_BYTES = 64 * 1024
-REQUEST_HEADERS = ("accept-language",)
+QUERY_FLAGS = ("resume", "saved")
+"""They tell a page what its form has just done. The rest of a query may come from a mail program."""
+REQUEST_HEADERS = ("accept-language", "sec-fetch-mode")
 RESPONSE_HEADERS = (
     "cache-control",
     "content-language",
@@ -57,11 +59,12 @@ def public_page_route(page: str) -> HTTPRouteHandler:
         forwarder: NamedDependency[Forwarder],
         unsubscriptions: NamedDependency[Unsubscriptions],
     ) -> ASGIResponse:
+        query = urlencode({name: 1 for name in QUERY_FLAGS if name in request.query_params})
         policy = ForwardingPolicy(
             service="users",
-            path=f"/{page}/{quote(token, safe='')}",
+            path=f"/{page}/{quote(token, safe='')}{query and f'?{query}'}",
             headers={name: request.headers[name] for name in REQUEST_HEADERS if name in request.headers},
-            response_headers=(*RESPONSE_HEADERS, UNSUBSCRIBED_FROM),
+            response_headers=(*RESPONSE_HEADERS, "location", UNSUBSCRIBED_FROM),
             timeout=TIMEOUT,
         )
         await request.body()  # slow callers do not count against the service's time limit

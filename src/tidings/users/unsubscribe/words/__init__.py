@@ -19,7 +19,6 @@ from tidings.rendering.locales import UNSUBSCRIBE_WORDS, nearest_locale
 DEFAULT = "en"
 _TRADITIONAL_CHINESE = re.compile(r"zh(?!-hans).*-(?:hant|tw|hk|mo)\b")
 _BARE_ID = re.compile(r"[0-9a-f]{8}(?:-?[0-9a-f]{4}){3}-?[0-9a-f]{12}|^[0-9/]+$", re.IGNORECASE)
-"""Finds a UUID in a topic, or a topic of numbers alone. Neither means anything to a recipient."""
 _STORED_DESCRIPTIONS = {
     "general": "Everything that is in no other category",
     "transactional": "Answers to what you did",
@@ -47,6 +46,11 @@ class ObstacleWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fi
     no_address: str
 
 
+def is_bare_id(topic: str) -> bool:
+    """Whether a topic contains a UUID, or only numbers. Neither means anything to a recipient."""
+    return bool(_BARE_ID.search(topic))
+
+
 class TopicWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The texts about muting. `{topic}` stands for a prefix, and `{most}` for the limit."""
 
@@ -69,7 +73,7 @@ class TopicWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     def name_topic(self, topic: str) -> str:
         """The name of a topic or prefix in a list of mutes."""
         name = topic.removesuffix("/")
-        if not _BARE_ID.search(name):
+        if not is_bare_id(name):
             return filled(self.everything_in if is_prefix(topic) else "{topic}", topic=name)
         if not is_prefix(topic):
             return self.this_topic
@@ -78,7 +82,7 @@ class TopicWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     def label_only_in(self, prefix: str) -> str:
         """The label of the button that unsubscribes only below a topic's first prefix."""
         name = prefix.removesuffix("/")
-        return self.only_this_workspace if _BARE_ID.search(name) else filled(self.only_in, topic=name)
+        return self.only_this_workspace if is_bare_id(name) else filled(self.only_in, topic=name)
 
 
 class FrequencyWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
