@@ -143,7 +143,11 @@ class EmailWorld:
         (email,) = (
             one for one in response.raise_for_status().json()["channels"] if one["channel"] == "email"
         )
-        return [provider for provider in email["providers"] if provider.get("reason")]
+        return [
+            provider
+            for provider in email["providers"]
+            if provider.get("reason") or provider["state"] != "closed"
+        ]
 
     def _webhooks(self) -> str:
         return f"{self.stack.simulator}/api/webhooks"
