@@ -8,6 +8,7 @@ import pytest
 from playwright.async_api import expect
 
 from tidings.client.sdk import Tidings
+from tidings.contracts.digests import Digest
 from tidings.contracts.users import NewCategory, NewUser
 from tidings.kit.ids import now
 
@@ -114,3 +115,24 @@ async def test_category_of_a_scheduled_broadcast_stays(stack, page, check):
         finally:
             await tidings.broadcasts.stop(sent.json()["id"])
         await tidings.categories.delete(name)
+
+
+async def test_template_of_a_digest_is_not_archived(stack, page, check):
+    """The template's page names the category, and archives the template once nothing needs it."""
+    name = f"tips-{uuid4().hex[:8]}"
+
+    async def archive():
+        await page.goto(f"/templates/{name}")
+        await page.get_by_text("Archive…").click()
+        await page.get_by_role("button", name=f"Archive {name}").click()
+
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        await tidings.authoring.duplicate("activity-digest", name)
+        digest = Digest(template_id=name, every="week")
+        await tidings.categories.put(name, NewCategory(name=name, digest=digest))
+        await archive()
+        await page.get_by_text(f"is needed by the digests of these categories: {name}").wait_for()
+        await check()
+        await tidings.categories.delete(name)
+    await archive()
+    await page.get_by_role("button", name="Restore", exact=True).wait_for()

@@ -256,3 +256,11 @@ def test_outdated_plain_text_is_named(html, text, warning):
     new = EmailContent(subject="Hi", html=html, text=text)
     found = list(outdated_plain_texts({"en": LocalContent(email=old)}, {"en": LocalContent(email=new)}))
     assert [warning in one for one in found] == ([True] if warning else [])
+
+
+def test_plain_text_that_a_new_language_has_copied_is_named():
+    """A new language gets a warning if its email is translated, but its plain text is not."""
+    english = LocalContent(email=EmailContent(subject="Hello", html="<p>Welcome</p>", text="Welcome"))
+    french = LocalContent(email=EmailContent(subject="Salut", html="<p>Bienvenue</p>", text="Welcome"))
+    found = list(outdated_plain_texts({"en": english}, {"en": english, "fr": french}))
+    assert found == ["French: the plain text still says “Welcome”, but the email does not."]

@@ -183,9 +183,9 @@ async def reopen(connection: Connection, broadcast_id: UUID, first: UUID) -> Non
         await connection.execute(_WATCH_FROM, broadcast_id, first)
 
 
-def broadcast_ended_error(broadcast_id: UUID, status: str) -> Conflict:
+def broadcast_ended_error(status: str) -> Conflict:
     """The error for a change of a broadcast that is stopped or finished."""
-    message = f"The broadcast {broadcast_id} is {status}. Send another broadcast"
+    message = f"The broadcast is {status}. Send another broadcast"
     return Conflict(message, code="broadcast_ended")
 
 

@@ -369,7 +369,7 @@ async def stop_broadcast(
     await broadcast_states.apply_for_caller(STOP, found.id, request.user)
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     if found.status is BroadcastStatus.FINISHED:
-        raise Conflict(f"The broadcast {broadcast_id} has already finished", code="broadcast_ended")
+        raise Conflict("The broadcast has already finished", code="broadcast_ended")
     return redact_for_caller(found, request.user)
 
 
@@ -392,7 +392,7 @@ async def _read_ongoing_broadcast(
     """
     found = await find_broadcast(broadcasts, broadcast_id, caller)
     if found.status not in ONGOING:
-        raise broadcast_ended_error(found.id, found.status)
+        raise broadcast_ended_error(found.status)
     return redact_for_caller(found, caller)
 
 

@@ -58,7 +58,7 @@ class BroadcastEditor:
         encode_storable(patch)
         row = await _read_editable_broadcast(self._database, _READ, broadcast_id)
         if patch.revision not in {UNSET, row.revision}:
-            raise _concurrent_change_error(broadcast_id)
+            raise _concurrent_change_error()
         old = restore_variable_order(row.message, row.request)
         message = row.message
         if caller.senders:
@@ -130,7 +130,7 @@ class BroadcastEditor:
             # It was not locked while other services checked the change.
             row = await _read_editable_broadcast(connection, _LOCK, broadcast_id)
             if (row.revision, row.request) != (read.revision, read.request):
-                raise _concurrent_change_error(broadcast_id)
+                raise _concurrent_change_error()
             if revised is not None:
                 await attach_draft(connection, new.notification.template_id, broadcast_id, caller)
                 await connection.execute(_KEEP_REVISION, broadcast_id, now())
@@ -176,13 +176,13 @@ async def _read_editable_broadcast(
 ) -> _EditableBroadcast:
     row = await read_sendable(source, statement, broadcast_id)
     if row["status"] == BroadcastStatus.RUNNING:
-        message = f"The broadcast {broadcast_id} is running. Pause it, change it, and then resume it"
+        message = "The broadcast is running. Pause it, change it, and then resume it"
         raise Conflict(message, code="broadcast_running")
     return msgspec.convert(dict(row), _EditableBroadcast)
 
 
-def _concurrent_change_error(broadcast_id: UUID) -> Conflict:
-    message = f"Another request has changed the broadcast {broadcast_id}. Read it again"
+def _concurrent_change_error() -> Conflict:
+    message = "Another request has changed the broadcast. Read it again"
     return Conflict(message, code="broadcast_changed")
 
 

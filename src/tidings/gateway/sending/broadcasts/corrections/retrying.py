@@ -172,9 +172,9 @@ async def read_sendable(source: Database | Connection, statement: str, broadcast
     """
     row = await source.fetchrow(statement, broadcast_id)
     if row is None or row["status"] == BroadcastStatus.STOPPED:
-        raise broadcast_ended_error(broadcast_id, row["status"] if row else "deleted")
+        raise broadcast_ended_error(row["status"] if row else "deleted")
     if row["is_redacted"]:
-        message = f"The content of the broadcast {broadcast_id} has been deleted. Send another broadcast"
+        message = "The content of the broadcast has been deleted. Send another broadcast"
         raise Conflict(message, code="redacted_broadcast")
     return row
 
