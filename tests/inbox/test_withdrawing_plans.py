@@ -68,7 +68,7 @@ async def test_plans_of_the_inbox(database_url):
             assert found
             assert await most_rows(database) < MAX_ROWS, wanted
         # Without a message in an inbox, there is no audit entry, which could not be stored a second time.
-        await store.withdraw([replace(one, id=new_id()) for one in found], actor="key")
+        await store.withdraw([replace(one, id=new_id()) for one in found], actor="key", selection={})
         assert await most_rows(database) < MAX_ROWS
 
 

@@ -133,15 +133,16 @@ async def test_finished_replays(watched):
     assert not [one.text for one in watched.forget() if "replay_items" in one.text]
 
 
-async def test_schedules_of_a_template(watched):
-    """The schedules of a template without any are found by an index."""
+@pytest.mark.parametrize(("template_id", "user_id"), [("template-2", None), (None, str(UUID(int=2**120)))])
+async def test_schedules_of_a_template_or_user(watched, template_id, user_id):
+    """The schedules of a template or a user without any are found by an index."""
     watched.forget()
     store = ScheduleStore(watched)
     found = await store.page(
-        None, status=ScheduleStatus.ACTIVE, template_id="template-2", before=None, limit=5
+        None, status=ScheduleStatus.ACTIVE, template_id=template_id, user_id=user_id, before=None, limit=5
     )
     async with watched.transaction(timeout=60) as connection:
-        [searching] = watched.forget()
+        *_, searching = watched.forget()
         work = await work_of(connection, searching)
     assert found == []
     assert work.rows < 10

@@ -66,7 +66,7 @@ class TimelineRow:
 
 def without_codes(text: str, reason: Reason | None = None) -> str:
     """A text of the API in words. `reason` is left out, because the page shows it beside the text."""
-    text = text.replace(f" ({reason})", "") if reason else text
+    text = text.replace(f" ({reason})", "").replace(f": {reason}.", ".") if reason else text
     return _SUPPRESSED.sub(lambda found: f", because {SUPPRESSED[SuppressionReason(found[1])]}", text)
 
 

@@ -3,7 +3,7 @@
 from calendar import day_name, month_name
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import date, datetime
-from typing import Final
+from typing import Any, Final
 
 from tidings.console.layout.words import StateLabel, listed
 from tidings.contracts.schedules import Schedule, ScheduleStatus
@@ -125,7 +125,7 @@ def _parse_numbers(text: str) -> list[int]:
     return sorted(int(number) for number in text.split(",") if number)
 
 
-def describe_schedule(schedule: Schedule) -> dict[str, object]:
+def describe_schedule(schedule: Schedule) -> dict[str, Any]:
     """A schedule with the words that pages show for it."""
     return {
         "schedule": schedule,

@@ -221,6 +221,19 @@ async def test_edited_dead_letter(caster: Caster, audience: Audience, admin, ent
     assert await resend(caster, entry_point, second) == "broadcast_changed"
 
 
+async def test_repeat_of_an_edited_dead_letter(caster: Caster, audience: Audience, admin):
+    """It has the edits, or the broadcast's text if that was corrected since."""
+    broadcast_id, (first, second) = await failed(caster, audience, admin, 2)
+    edit = {"content": {"email": {"subject": "News", "text": "Edited"}}}
+    for one in (first, second):
+        (await caster.http.patch(f"/v1/dead-letters/{one}", json=edit)).raise_for_status()
+    assert "Edited" in await admin.fetchval(MESSAGE, UUID(await resend(caster, "repeat", first)))
+    await caster.send_all(broadcast_id)
+    assert (await caster.edit(broadcast_id, notification=FIXED)).is_success
+    repeated = await admin.fetchval(MESSAGE, UUID(await resend(caster, "repeat", second)))
+    assert FIXED["content"]["email"]["text"] in repeated
+
+
 async def test_speed_and_warm_up(caster: Caster, audience: Audience, admin):
     """Replays are spread at the broadcast's speed, and use up the quota of its warm-up."""
     broadcast_id, ids = await failed(caster, audience, admin, 4, warm_up={"limit": 4})

@@ -51,7 +51,7 @@ async def explain_notification(
             return None
         if found.status is Status.SCHEDULED and not is_due(found, facts):
             message = await explanation_store.read_message(found.id)
-            forecast = message and await channels.dry_run(message, found.send_at or now())
+            forecast = await channels.dry_run(message, found.send_at or now()) if message else None
             return explanation(found, facts, WaitingConditions(forecast=forecast))
         return explanation(
             found, facts, await _find_waiting_conditions(found, facts, explanation_store, outage_finder)

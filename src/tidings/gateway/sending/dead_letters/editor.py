@@ -58,11 +58,11 @@ def edited_message_of(letter: StoredDeadLetter) -> DeliveryMessage:
         Unprocessable: `unreadable_dead_letter` or `redacted_dead_letter`.
     """
     if letter.summary.redacted_at is not None:
-        message = (
+        text = (
             f"The content of the dead letter {letter.summary.id} was deleted on "
             f"{letter.summary.redacted_at:%Y-%m-%d}. Send a new notification"
         )
-        raise Unprocessable(message, code="redacted_dead_letter")
+        raise Unprocessable(text, code="redacted_dead_letter")
     message = original_message_of(letter)
     if not letter.summary.broadcast_id:
         message = msgspec.structs.replace(message, template_version=None)

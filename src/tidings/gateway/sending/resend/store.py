@@ -50,9 +50,11 @@ class ResendStore(SqlStore):
         row = await self._database.fetchrow(_READ, notification_id, only_tests)
         return None if row is None else msgspec.convert(dict(row), StoredNotification)
 
-    async def read_edits(self, notification_id: UUID) -> DeadLetterEdits:
-        """The edits that were saved in the notification's dead letter; empty if there are none."""
-        return DeadLetterEdits.from_stored(await self._database.fetchval(_EDITS, notification_id) or {})
+    async def read_edits(self, stored: StoredNotification) -> DeadLetterEdits:
+        """The edits in a notification's dead letter. A correction of its broadcast takes their place."""
+        message = stored.message
+        values = (message.notification_id, stored.broadcast_id, message.accepted_at)
+        return DeadLetterEdits.from_stored(await self._database.fetchval(_EDITS, *values) or {})
 
     async def is_readable(self, notification_id: UUID, reader: Principal) -> bool:
         """Whether the reader may read the text of a notification."""
@@ -86,7 +88,10 @@ select {WHOLE_MESSAGE.format(row="n")} as message, owner, status, redacted_at,
 from notifications n where id = $1 and (not $2::boolean or (message ->> 'sandbox')::boolean)
 """
 _EDITS = """
-select edits from dead_letters where notification_id = $1 and edits is not null order by id desc limit 1
+select edits from dead_letters
+where notification_id = $1 and edits is not null
+    and not exists (select from broadcast_revisions where broadcast_id = $2 and replaced_at >= $3)
+order by id desc limit 1
 """
 _LINK = """
 update dead_letters
