@@ -10,6 +10,7 @@ from tidings.cli.verify.send_rules import explain_rejection
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.notifications import TimelineEvent
 from tidings.contracts.provider_tests import ProviderSetup
+from tidings.contracts.providers import ProviderHealth
 from tidings.delivery.health.provider_states.rules import remedy_for
 from tidings.kit.diagnosis.findings import Area, Subject
 from tidings.kit.ids import now
@@ -51,13 +52,15 @@ def test_remedy_fits_the_provider(channel, kind, reason, response, advice):
 @pytest.mark.parametrize("channel", [Channel.EMAIL, Channel.PUSH, Channel.SMS])
 def test_only_email_has_a_domain_to_verify(channel):
     """The advice for a wrong key names the sender's domain only for email."""
-    assert ("domain" in remedy_for(Reason.CREDENTIAL_REFUSED, "401", channel)) == (channel is Channel.EMAIL)
+    assert ("domain" in remedy_for(ProviderHealth.CREDENTIALS_REJECTED, "401", channel)) == (
+        channel is Channel.EMAIL
+    )
 
 
 def test_remedy_for_a_return_path_that_the_login_does_not_own():
     """A server that ties senders to logins rejects the bounce domain, although the From address is right."""
     response = "553 5.7.1 <b-17@bounces.example.com>: Sender address rejected: not owned by user shop"
-    assert "bounce domain" in remedy_for(Reason.CREDENTIAL_REFUSED, response, Channel.EMAIL)
+    assert "bounce domain" in remedy_for(ProviderHealth.CREDENTIALS_REJECTED, response, Channel.EMAIL)
 
 
 def test_chat_provider_is_tested_in_another_way():

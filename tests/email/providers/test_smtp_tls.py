@@ -9,7 +9,8 @@ import pytest
 
 from simulator.running import Simulator
 from support.smtp_provider import config_at, config_for, inbox, misbehave, rude_server, smtp_sending
-from tidings.contracts.codes import ErrorOwner, Reason
+from tidings.contracts.codes import ErrorOwner
+from tidings.contracts.providers import ProviderHealth
 from tidings.delivery.health.provider_states.rules import remedy_for
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.email.providers.smtp.config import SmtpConfig
@@ -50,7 +51,9 @@ async def test_invalid_certificate_needs_operator(
         assert (refused.owner, sending.claims) == (ErrorOwner.CREDENTIAL, 0)
         assert words in refused.detail
         assert "ca_file" in refused.detail
-        assert "server's certificate" in remedy_for(Reason.CREDENTIAL_REFUSED, refused.detail)
+        assert "server's certificate" in remedy_for(
+            ProviderHealth.CREDENTIALS_REJECTED, refused.detail, "email"
+        )
         assert isinstance(await sending.send(), ProviderAccepted)
 
 
