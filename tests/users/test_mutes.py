@@ -283,9 +283,11 @@ async def test_pages_show_no_bare_ids(browser: httpx.AsyncClient, add_user: AddU
 async def test_mutes_without_names_differ(
     users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser, users_settings: UsersSettings
 ) -> None:
-    """A mute of an id shows its time in the user's zone. Without a time, it shows the end of the id."""
+    """A mute of an id shows its time in the user's zone. If that is not enough, it shows the id's end."""
     user_id = await add_user(time_zone="Asia/Tokyo")
     await change(users, user_id, add=[{"topic": "4711"}, {"topic": "990815"}])
+    words = page_of(await browser.get(preferences_path(SERVICE_SECRET, UUID(user_id)))).words
+    assert re.search(r"M …4711 Unmute This topic .*M …0815 Unmute", words)
     connection = await asyncpg.connect(users_settings.database_url)
     await connection.execute(
         "update users.mutes set muted_at = case topic when '4711' then $2::timestamptz end "

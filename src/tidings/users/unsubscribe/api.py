@@ -1,5 +1,6 @@
 """Pages that a signed link opens to whoever holds it: there is no login, and so no cookie to be misused."""
 
+from collections import Counter
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 from http import HTTPStatus
@@ -331,21 +332,28 @@ async def _preferences_page(
 async def _list_mutes(
     visit: RecipientVisit, centre: PreferenceCentre, language: Language
 ) -> list[dict[str, object]]:
-    """The rows of the visitor's mutes. Those whose topics the page cannot name differ in a note."""
+    """The rows of the visitor's mutes.
+
+    A topic that the page cannot name gets the time of its mute, and its own end if the time is not enough.
+    """
     mutes = await centre.mutes(visit)
     times = await centre.mute_store.read_times(visit.user.id) if mutes else {}
+    shown = {
+        key: _format_moment(at, visit, language) for key, at in times.items() if at and is_bare_id(key[0])
+    }
+    uses = Counter(shown.values())
     rows = []
     for one in mutes:
-        note = _tell_apart(one, times.get(key_of(one)), visit, language) if is_bare_id(one.topic) else None
+        note = shown.get(key_of(one), "")
+        if is_bare_id(one.topic) and uses[note] != 1:
+            note = f"{note} …{one.topic.removesuffix('/')[-4:]}".strip()
         rows.append(_mute_row(one, visit, language, is_on=True) | {"note": note})
     return rows
 
 
-def _tell_apart(mute: Mute, muted_at: datetime | None, visit: RecipientVisit, language: Language) -> str:
-    """When the mute was added. If that is not known, the end of its topic."""
-    if muted_at is None:
-        return f"…{mute.topic.removesuffix('/')[-4:]}"
-    local = muted_at.astimezone(ZoneInfo(visit.user.time_zone or "UTC"))
+def _format_moment(moment: datetime, visit: RecipientVisit, language: Language) -> str:
+    """A date and time in the visitor's language and time zone."""
+    local = moment.astimezone(ZoneInfo(visit.user.time_zone or "UTC"))
     clock = format_time(local, "short", locale=language.tag) + ("" if visit.user.time_zone else " UTC")
     return f"{format_date(local, locale=language.tag)}, {clock}"
 
