@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
@@ -40,9 +41,11 @@ ANNOYED = "alan@example.com"
 STRICT = "linus@example.com"
 BLOCK_LISTED = "smtp; 550 5.7.1 Your network is on our block list"
 AN_HOUR_LATER = """
-update gateway.notifications set accepted_at = accepted_at - interval '1 hour' where status = 'queued';
+update gateway.notifications set accepted_at = accepted_at - interval '1 hour'
+where status in ('queued', 'parked');
 update gateway.callback_endpoints set failing_since = failing_since - interval '1 hour';
 """
+OVERDUE_ROW = "insert into tidings_outbox (request, send_at) values ($1, now() - interval '1 hour')"
 
 BOUNCE_THE_FIRST = """
 with created as (select id from gateway.notifications where broadcast_id is not null order by id)
@@ -75,6 +78,21 @@ class Watched:
             await eventually(all_of_them)
         except AssertionError:
             raise AssertionError(f"silent: {sorted(set(names) - fired)}") from None
+
+    async def pages(self, name: str, problem: str = "") -> dict[str, str]:
+        """Wait until this one of an alert's rules has paged. Returns the labels of the page."""
+        matchers = f'alertname="{name}", problem="{problem}", severity="page", alertstate="firing"'
+        found = []
+
+        async def has_paged() -> bool:
+            found.extend(await self.prometheus.ask(f"last_over_time(ALERTS{{{matchers}}}[1h])"))
+            return bool(found)
+
+        try:
+            await eventually(has_paged)
+        except AssertionError:
+            raise AssertionError(f"no page: {name} {problem}") from None
+        return found[0][0]
 
 
 @pytest.fixture(scope="module")
@@ -122,7 +140,7 @@ async def watched(rabbit: RabbitNode) -> AsyncIterator[Watched]:
     rabbit.control("delete_vhost", "watched")
 
 
-async def test_every_alert_fires(watched: Watched) -> None:
+async def test_every_alert_fires(watched: Watched, rabbit: RabbitNode) -> None:
     """A healthy system causes none. Then providers, workers, callbacks, the clock and the database fail."""
     stack = watched.stack
     sent = []
@@ -144,7 +162,7 @@ async def test_every_alert_fires(watched: Watched) -> None:
 
     await stack.faults({"provider": "smtp", "smtp_code": 421}, {"provider": "sendgrid", "status": 401})
     waiting = await accept_many(stack, MANY, priority="critical")
-    await watched.fires("TidingsProviderResting", "TidingsCredentialRefused")
+    await watched.fires("TidingsProviderResting", "TidingsCredentialRefused", "TidingsCriticalNotSent")
     await sign_up_neighbours(stack)
     await watched.fires("TidingsNeighbouringNumbers")
     await stack.http.post(f"{stack.gateway}/webhooks/sms/simulator?token=outdated", json={"text": "STOP"})
@@ -153,6 +171,7 @@ async def test_every_alert_fires(watched: Watched) -> None:
     assert (await counted(stack, waiting)).settled == {"sent": MANY}
 
     await lose_redis(watched)
+    await park_push(stack)
     worker = psutil.Process(stack.service_pid("email"))
     worker.suspend()
     late = await accept_many(stack, MANY, priority="critical")
@@ -172,20 +191,15 @@ async def test_every_alert_fires(watched: Watched) -> None:
     await watched.connection.execute(
         "update gateway.notifications set id = 'ffffffff-ffff-7fff-bfff-ffffffffffff' where id = $1", sent[0]
     )
-    await stack.restart("gateway")
-    await watched.fires("TidingsClockOrPartitions", "TidingsDoctorFindsProblem")
-
     await break_outbox(watched)
+    await stack.restart("gateway")  # it also runs the doctor's checks without a pause
+    await watched.fires("TidingsClockOrPartitions")
+    await watched.pages("TidingsDoctorFindsProblem")
+    await lose_outbox_gateway_and_broker(watched, rabbit)
+    await lose_database(watched)
 
-    watched.postgres.stop()
-
-    async def pages() -> bool:
-        assert (await stack.post_notification()).status_code == 503
-        return "TidingsAcceptingFails" in {one["alertname"] for one in await watched.prometheus.fired()}
-
-    await eventually(pages, within=LONG_TIMEOUT)
-    watched.postgres.start()
     await watched.fires(*{rule["alert"] for rule in rules() if "alert" in rule})
+    await check_each_paging_rule(watched)
 
 
 async def test_every_panel_has_data(watched: Watched) -> None:
@@ -208,6 +222,14 @@ async def test_every_panel_has_data(watched: Watched) -> None:
         raise AssertionError(f"no data: {silent}") from None
 
 
+async def check_each_paging_rule(watched: Watched) -> None:
+    """Each has fired on the series of the running system, and with the labels that its texts quote."""
+    for rule in rules():
+        if rule.get("labels", {}).get("severity") == "page":
+            labels = await watched.pages(rule["alert"], rule["labels"].get("problem", ""))
+            assert set(re.findall(r"\$labels\.(\w+)", str(rule["annotations"]))) <= labels.keys()
+
+
 async def lose_redis(watched: Watched) -> None:
     """Stop Redis until its alert fires."""
     await asyncio.to_thread(watched.cache.stop)
@@ -220,13 +242,65 @@ async def lose_redis(watched: Watched) -> None:
     await asyncio.to_thread(watched.cache.start)
 
 
+async def lose_database(watched: Watched) -> None:
+    """Stop PostgreSQL until the failing requests have paged."""
+    watched.postgres.stop()
+
+    async def pages() -> bool:
+        assert (await watched.stack.post_notification()).status_code == 503
+        page = {"alertname": "TidingsAcceptingFails", "severity": "page"}.items()
+        return any(page <= one.items() and "problem" not in one for one in await watched.prometheus.fired())
+
+    await eventually(pages, within=LONG_TIMEOUT)
+    watched.postgres.start()
+
+
 async def break_outbox(watched: Watched) -> None:
-    """Fill the outbox with invalid requests, and then drop its table."""
+    """Fill the outbox with invalid requests, and then revoke the relay's API key."""
+    stack = watched.stack
     invalid = "insert into tidings_outbox (request) select '{}' from generate_series(1, $1::int)"
     await watched.connection.execute(invalid, MANY)
     await watched.fires("TidingsOutboxRejectsRows")
+    keys = f"{stack.gateway}/v1/api-keys"
+    shared = (await stack.http.get(f"{keys}/current")).json()  # the relay uses the key of `tidings up`
+    own = (await stack.http.post(keys, json={"name": "on call", "scopes": ["*"]})).raise_for_status().json()
+    stack.http.headers["Authorization"] = f"Bearer {own['key']}"
+    (await stack.http.delete(f"{keys}/{shared['id']}")).raise_for_status()
+
+    async def is_stuck() -> bool:
+        await watched.connection.execute(OVERDUE_ROW, json.dumps({"to": GONE, "template_id": "welcome"}))
+        return bool(await watched.prometheus.ask("tidings_outbox_oldest_due_seconds > 3600"))
+
+    await eventually(is_stuck)  # the gateway accepts a revoked key for a moment
+    await watched.pages("TidingsOutboxStuck", "overdue")
+
+
+async def park_push(stack: Stack) -> None:
+    """Let the provider ask for a long pause, so that a critical push notification is put on hold."""
+    await stack.faults({"provider": "fcm", "status": 429, "retry_after": 3600})
+    notification_id = await stack.accept("push", priority="critical")
+
+    async def is_parked() -> bool:
+        return (await stack.notification(notification_id))["status"] == "parked"
+
+    await eventually(is_parked)
+
+
+async def lose_outbox_gateway_and_broker(watched: Watched, rabbit: RabbitNode) -> None:
+    """Drop the outbox table, and stop the other two until they have paged."""
     await watched.connection.execute("drop table tidings_outbox")
-    await watched.fires("TidingsOutboxStuck")
+    await watched.pages("TidingsOutboxStuck", "no_table")
+    gateway = psutil.Process(watched.stack.service_pid("gateway"))
+    gateway.suspend()
+    try:
+        await watched.pages("TidingsAcceptingFails", "no_gateway")
+    finally:
+        gateway.resume()
+    await asyncio.to_thread(rabbit.control, "stop_app")
+    try:
+        await watched.pages("TidingsQueueWithoutConsumers", "no_broker")
+    finally:
+        await asyncio.to_thread(rabbit.control, "start_app")
 
 
 async def bounce_all(watched: Watched, report: str, kind: str = "delivery-status") -> None:

@@ -83,7 +83,8 @@ async def watching(urls: Sequence[str]) -> AsyncIterator[Prometheus]:
 
 
 def _hurried(rules: str) -> str:
-    """The rules with short holds. Requests have to fail for 20 s instead of two minutes to cause a page."""
+    """The rules with short holds. Requests that fail and login codes that wait cause a page after 20 s."""
+    rules = rules.replace("interval: 15s", "interval: 1s").replace("wait_seconds) > 75", "wait_seconds) > 20")
     return _HOLDS.sub("for: 5s", rules).replace("[2m]))", "[20s]))").replace("offset 2m", "offset 20s")
 
 
