@@ -10,7 +10,6 @@ from collections.abc import Awaitable, Callable
 from importlib.util import find_spec
 from typing import Any, Final, Literal, Protocol
 
-import structlog
 lazy from botocore.config import Config
 lazy from botocore.credentials import create_credential_resolver
 lazy from botocore.session import Session
@@ -18,6 +17,7 @@ lazy from botocore.session import Session
 from tidings.contracts.codes import ErrorOwner
 from tidings.kit.security.sigv4 import AwsKey
 from tidings.kit.settings import SettingsError
+from tidings.kit.telemetry.outages import log_outage
 
 CredentialSource = Literal["auto", "environment", "web_identity", "container", "instance_profile"]
 
@@ -32,8 +32,6 @@ _SOURCES: Final = {
 _LAST_SECONDS: Final = 60
 """A key that expires within this time is only used after an attempt to renew it."""
 _STS_SECONDS: Final = 5
-
-log = structlog.get_logger(__name__)
 
 
 class AwsFields(Protocol):
@@ -150,7 +148,7 @@ class _RenewedKeys:
         except Exception as error:  # noqa: BLE001 - botocore also passes on the errors of files and parsers
             # Like a rejected key, this uses up no attempt: the message is not the cause.
             failure = self._no_key_error(ErrorOwner.CREDENTIAL, f"{type(error).__name__}: {error}")
-            log.warning("aws_key_not_renewed", error=str(failure))
+            log_outage("aws_key_not_renewed", error=str(failure))
             return failure
         self._key = key = AwsKey(found.access_key, found.secret_key, found.token or None)
         return key
