@@ -16,6 +16,7 @@ from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
 from tidings.kit.concurrency.turns import LARGE_BYTES, Demand, Turns
 from tidings.kit.errors import TooSlow, Unavailable
+from tidings.kit.heap import return_free_memory
 from tidings.kit.http.body_budget import BodyBudget
 from tidings.kit.http.connection import last_request, raw_error_response
 
@@ -65,10 +66,11 @@ def limit_bodies(app: ASGIApp, seconds: float, turns: Turns) -> ASGIApp:
             budget.release(body)
             turns.release(body)
             scope["state"].clear()  # it contains the body, and the connection keeps its last scope
-            if body.size >= LARGE_BYTES:
+            if body.has_turn:
+                get_running_loop().call_soon(return_free_memory)
+            elif body.size >= LARGE_BYTES:
                 # The traceback of a failed request keeps its body in memory until the garbage collector runs.
-                # A request with a turn may have waited, so its objects can be in the oldest generation.
-                get_running_loop().call_soon(gc.collect, 2 if body.has_turn else 1)
+                get_running_loop().call_soon(gc.collect, 1)
         if must_drain:
             await body.discard(seconds)
             await send({"type": "http.response.body", "body": b"", "more_body": False})

@@ -12,8 +12,10 @@ import sys
 import traceback
 from contextlib import suppress
 from importlib import import_module
+from pathlib import Path
 from typing import BinaryIO, NoReturn
 
+from tidings.kit.heap import keep_large_blocks_apart
 from tidings.kit.imports import importing_at_start
 from tidings.kit.subprocesses.errors import pickled_failure
 from tidings.kit.subprocesses.limits import HEAD, Cause, LimitExceeded, ProcessLimits, cause_of
@@ -38,6 +40,7 @@ def main() -> None:
     responses = os.fdopen(os.dup(1), "wb")
     os.dup2(STDERR, 1)  # for the output of libraries
     os.nice(5)  # delivering messages has priority
+    keep_large_blocks_apart()
     with importing_at_start():
         for name in modules:
             import_module(name)
@@ -64,6 +67,9 @@ def _close_inherited_files() -> None:
 
 
 def _serve_calls(limits: ProcessLimits, responses: BinaryIO, is_in_call: mmap.mmap) -> NoReturn:
+    # If the container's memory is full, the kernel should end this call instead of the service.
+    with suppress(OSError):
+        Path("/proc/self/oom_score_adj").write_text("1000", encoding="ascii")
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     os.dup2(os.open(os.devnull, os.O_WRONLY), STDERR)  # the response already says how a call ended
     _, longest = resource.getrlimit(resource.RLIMIT_STACK)
