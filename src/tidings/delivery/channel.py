@@ -156,6 +156,8 @@ class Provider[Content, Target](ABC):
     """Whether the provider itself ignores a second send with the same notification id."""
     reports_displays: ClassVar[bool] = False
     """Whether the recipient's device tells Tidings when it shows a message."""
+    has_shared_server: ClassVar[bool] = True
+    """False if each device or destination names its own server, whose silence says nothing about others."""
     is_listed_as_skipped: ClassVar[bool] = True
     """Whether timelines and dry runs list the provider as skipped for messages that it can never send."""
 

@@ -5,11 +5,13 @@ from dataclasses import replace
 import pytest
 
 from delivery.handler import open_handler
+from tidings.chat.providers.webhook import WebhookProvider
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.providers import ProviderHealth
 from tidings.delivery.health.conditions import SILENT_SECONDS, judge_provider
 from tidings.delivery.outcome import Evidence, ProviderAccepted, Refused
 from tidings.delivery.routing.calls import (
+    DENIAL_SECONDS,
     MANY_REJECTED,
     RECENT_SECONDS,
     STEADY_SECONDS,
@@ -31,11 +33,11 @@ class Calls:
         self.log = CallLog(lambda: self.clock)
         self.route = replace(route, calls=self.log)
 
-    def add(self, *responses):
-        """Add responses, ten seconds apart."""
+    def add(self, *responses, user_id=None):
+        """Add responses, ten seconds apart. By default, each is for another user."""
         for response in responses:
             self.clock += 10
-            self.log.add(response, 0)
+            self.log.add(response, 0, user_id or f"user-{self.clock}")
 
     @property
     def condition(self):
@@ -90,6 +92,28 @@ async def test_wrong_addresses_are_not_a_problem(calls, responses):
     assert calls.condition.health is ProviderHealth.HEALTHY
 
 
+@pytest.mark.parametrize("refused", [BOUNCE, replace(BOUNCE, dead=True)])
+async def test_one_user_is_not_a_problem_in_a_quiet_installation(calls, refused):
+    """A user may ask for many codes to a mistyped number, or have many old devices."""
+    calls.add(*[refused] * 2 * MANY_REJECTED, user_id="ada")
+    assert (calls.condition.health, calls.log.last_refusal) == (ProviderHealth.IDLE, None)
+
+
+async def test_one_spam_rejection_is_not_a_problem(calls):
+    """It is only shown as the last error."""
+    calls.add(ACCEPTED, Refused("smtp", ErrorOwner.CONTENT, "554 Spam for ada@example.com"))
+    assert calls.condition.health is ProviderHealth.HEALTHY
+    assert calls.log.last_refusal.detail == "554 Spam for a…@example.com"
+
+
+async def test_known_error_of_the_setup_is_a_problem_for_a_while(calls):
+    """One such response is enough, but it does not page for ever if no message repeats it."""
+    calls.add(Refused("smtp", ErrorOwner.CREDENTIAL, "554 5.2.252 SendAsDenied", evidence=Evidence.SENDER))
+    assert calls.condition.health is ProviderHealth.SENDER_REJECTED
+    calls.clock += DENIAL_SECONDS
+    assert calls.condition.health is ProviderHealth.IDLE
+
+
 async def test_repeated_failures_are_a_problem(calls):
     """A provider whose calls fail again and again is failing, until they have stopped for a minute."""
     calls.add(*[OUTAGE, ACCEPTED] * UNSTEADY_STREAKS)
@@ -105,6 +129,16 @@ async def test_silent_provider_is_down(calls):
     calls.clock += SILENT_SECONDS
     assert (calls.condition.health, calls.condition.age) == (ProviderHealth.DOWN, SILENT_SECONDS)
     assert judge_provider(calls.route, has_ledger=False).health is ProviderHealth.HEALTHY
+
+
+async def test_silent_destination_is_not_an_outage(calls):
+    """Anyone can register a server that hangs."""
+    calls.log.begin_call()
+    calls.clock += SILENT_SECONDS
+    route = replace(
+        calls.route, provider=WebhookProvider(outbound=None, seconds=2 * SILENT_SECONDS, pace=None)
+    )
+    assert judge_provider(route).health is ProviderHealth.IDLE
 
 
 async def test_failed_login_is_a_problem(calls):

@@ -60,6 +60,29 @@ async def test_diagnosis_of_relay_that_rejects_all_messages(settings, simulator,
     assert error["remedy"]
 
 
+@pytest.mark.parametrize(("smtp_code", "severity"), [(535, "error"), (421, "ok")])
+async def test_accepted_message_disproves_an_outage_but_no_rejected_login(
+    settings, simulator, service_token, smtp_code, severity
+):
+    """After a change of the password, open connections still send. The next one would fail."""
+    request = {"to": "ada@example.com", "email": {"subject": "Hello", "text": "Hello"}}
+    async with open_app(settings) as app, client_of(app, service_token("email")) as http:
+
+        async def severities():
+            return [
+                one["severity"] for one in (await http.get("/diagnosis")).json() if one["subject"] == "smtp"
+            ]
+
+        async def is_error():
+            return await severities() == ["error"]
+
+        (await http.post("/test-emails", json=request)).raise_for_status()
+        await misbehave(simulator, {"stage": "connect", "smtp_code": smtp_code})
+        await eventually(is_error)
+        (await http.post("/test-emails", json=request)).raise_for_status()
+        assert await severities() == [severity]
+
+
 async def test_diagnosis_after_pause(settings, simulator, service_token):
     """If a pause has ended and no message has tested the provider yet, that is only a warning."""
     request = {"to": "ada@example.com", "email": {"subject": "Hello", "text": "Hello"}}

@@ -14,7 +14,13 @@ from support.ports import free_port
 from support.serving import service_process
 from support.timeouts import TIMEOUT
 from tidings.contracts.codes import Channel, ErrorOwner, Priority, Reason
-from tidings.contracts.providers import BreakerState, ChannelStates, LanePlace, ProviderHealth
+from tidings.contracts.providers import (
+    BreakerState,
+    ChannelStates,
+    LanePlace,
+    ProviderHealth,
+    ProviderRefusal,
+)
 from tidings.delivery.health.provider_states.reports import ProviderReport, WorkerReport, lane_positions
 from tidings.delivery.health.provider_states.rules import merge_reports
 from tidings.delivery.outcome import Evidence, ProviderAccepted, Refused
@@ -30,7 +36,7 @@ AT = now()
 def reported(**changed):
     """The report on a healthy provider in one worker, with the given changes."""
     calls = CallLog()
-    calls.add(TAKEN, 0.1)
+    calls.add(TAKEN, 0.1, "ada")
     report = ProviderReport(
         name="smtp", kind="smtp", state=BreakerState.CLOSED, since=AT, calls=calls.counts()
     )
@@ -64,6 +70,18 @@ def test_merged_state_shows_worst_report():
     assert (well.state, well.reason, well.remedy, well.resting) == (BreakerState.CLOSED, None, None, [])
 
 
+@pytest.mark.parametrize("health", [ProviderHealth.FAILING, ProviderHealth.MESSAGES_REJECTED])
+@pytest.mark.parametrize(
+    ("failed_ago", "accepted_ago", "is_over"), [(600, 590, True), (600, 610, False), (-600, -610, False)]
+)
+def test_message_of_another_worker_ends_old_failures(health, failed_ago, accepted_ago, is_over):
+    """A worker may get no further message. While its failures continue, it may be the only one with them."""
+    last = ProviderRefusal(at=now() - timedelta(seconds=failed_ago), owner=ErrorOwner.OUTAGE, detail="451")
+    failing = reported(health=health, detail="451", last_refusal=last)
+    well = reported(health=ProviderHealth.HEALTHY, last_accepted_at=now() - timedelta(seconds=accepted_ago))
+    assert together(failing, well).health is (ProviderHealth.HEALTHY if is_over else health)
+
+
 def test_provider_address_without_login():
     """The provider's address is shown without its login."""
     sendgrid = SendGridConfig(api_key="SG.x", url="http://me:secret@127.0.0.1:8025/sendgrid")
@@ -77,11 +95,11 @@ def test_last_refusal_is_about_provider():
     """The error of a single recipient is not shown, and is not a failure. Addresses are shortened."""
     clock = [0.0]
     log = CallLog(lambda: clock[0])
-    log.add(TAKEN, 0.02)
-    log.add(Refused("smtp", ErrorOwner.RECIPIENT, "550 no such user"), 0.02)
-    log.add(Refused("smtp", ErrorOwner.THROTTLE, "one mailbox", evidence=Evidence.RECIPIENT), 0.02)
+    log.add(TAKEN, 0.02, "ada")
+    log.add(Refused("smtp", ErrorOwner.RECIPIENT, "550 no such user"), 0.02, "ada")
+    log.add(Refused("smtp", ErrorOwner.THROTTLE, "one mailbox", evidence=Evidence.RECIPIENT), 0.02, "ada")
     assert log.last_refusal is None
-    log.add(Refused("smtp", ErrorOwner.OUTAGE, "451 for ada@example.com"), 2.0)
+    log.add(Refused("smtp", ErrorOwner.OUTAGE, "451 for ada@example.com"), 2.0, "ada")
     counts = log.counts()
     assert (counts.calls, counts.failures) == (4, 1)
     assert log.last_refusal.detail == "451 for a…@example.com"
@@ -94,8 +112,10 @@ def test_last_refusal_is_about_provider():
 def test_devices_of_another_app_are_not_failures():
     """A healthy provider does not seem to fail because it is asked first for the devices of a second app."""
     log = CallLog()
-    log.add(Refused("expo", ErrorOwner.RECIPIENT, "DeviceNotRegistered"), 0.02)
-    log.add(Refused("expo", ErrorOwner.CREDENTIAL, "403", evidence=Evidence.UNCLEAR, elsewhere=True), 0.02)
+    log.add(Refused("expo", ErrorOwner.RECIPIENT, "DeviceNotRegistered"), 0.02, "ada")
+    log.add(
+        Refused("expo", ErrorOwner.CREDENTIAL, "403", evidence=Evidence.UNCLEAR, elsewhere=True), 0.02, "ada"
+    )
     log.discount_rejection()
     assert not log.lacks_permission
     assert (log.counts().failures, log.last_refusal) == (0, None)

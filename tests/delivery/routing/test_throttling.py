@@ -35,7 +35,7 @@ def route_of(runtime, priority=Priority.BULK):
 
 def throttle(route, seconds=0.0):
     refused = Refused("api", ErrorOwner.THROTTLE, "too fast", retry_after=seconds)
-    route.record_response(refused, 0)
+    route.record_response(refused, 0, "ada")
     route.breaker.record_response(refused)
 
 

@@ -61,6 +61,7 @@ class ChatProvider(Provider[RenderedChat, OpenDestination]):
     destination: anyone can register an address that always fails.
     """
 
+    has_shared_server = False
     needs_https = True
     """Whether only the servers in `TIDINGS_CHAT_HOSTS` can use `http://`."""
     documented: ClassVar[frozenset[str]] = frozenset()

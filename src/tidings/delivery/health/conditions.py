@@ -42,7 +42,11 @@ def judge_provider(route: Route[Any, Any], *, has_ledger: bool = True) -> Condit
     """
     calls = route.calls
     found = [*_find_pauses(route), *_find_failures(calls)]
-    if has_ledger and (seconds := calls.silent_seconds()) >= SILENT_SECONDS:
+    if (
+        has_ledger
+        and route.provider.has_shared_server
+        and (seconds := calls.silent_seconds()) >= SILENT_SECONDS
+    ):
         age = max(seconds, calls.streak_seconds())
         found.append(Condition(ProviderHealth.DOWN, age, NO_RESPONSE, Reason.PROVIDER_UNAVAILABLE))
     usual = ProviderHealth.HEALTHY if calls.has_accepted_recently else ProviderHealth.IDLE
@@ -82,7 +86,7 @@ def _find_failures(calls: CallLog) -> Iterator[Condition]:
             yield Condition(ProviderHealth.DOWN, age, detail, Reason.PROVIDER_UNAVAILABLE)
     if last := calls.last_rejection:
         is_many = calls.rejected >= MANY_REJECTED
-        if find_setup_steps(last.detail):  # these responses are never about the recipient
+        if calls.recent_rejection and find_setup_steps(last.detail):  # never about the recipient
             yield Condition(ProviderHealth.SENDER_REJECTED, age, last.detail)
         elif is_many and calls.lacks_permission:
             health = (

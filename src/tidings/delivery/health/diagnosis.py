@@ -56,9 +56,10 @@ async def _check_health(
     if state.problem:
         judge = subject.error if state.is_urgent else subject.warning
         return [judge(f"It {state.problem}: {state.detail}", state.remedy or ""), *clock]
-    if tested.severity is Severity.ERROR:  # a message has disproved the cached result
+    # An accepted message disproves an outage, but not a rejected login: open connections need none.
+    if tested.severity is Severity.ERROR and not login.is_rejected:
         return [subject.ok("It accepts messages again")]
-    if tested.severity is Severity.OK:  # the result may be minutes old
+    if tested.severity is not Severity.UNKNOWN:  # the result may be minutes old
         tested = replace(tested, detail=f"{tested.detail}. Tested at {format_time(login.tested_at)}")
     return [tested, *clock]
 
@@ -85,6 +86,7 @@ class CredentialsCheck:
         self._found: Sequence[Finding] = ()
         self._expires_at = 0.0
         self.tested_at = now()
+        self.is_rejected = False
 
     async def examine(self) -> Iterable[Finding]:
         """Return the cached findings, or probe the provider again if they have expired."""
@@ -99,6 +101,7 @@ class CredentialsCheck:
             is_error = self._found[0].severity is Severity.ERROR
             self._route.calls.add_login(result if is_error and isinstance(result, Refused) else None)
             self.tested_at = asked_at
+            self.is_rejected = isinstance(result, Refused) and result.owner is ErrorOwner.CREDENTIAL
             self._expires_at = monotonic() + (
                 SUCCESS_SECONDS if isinstance(result, ProbeResult) else REFUSED_SECONDS
             )

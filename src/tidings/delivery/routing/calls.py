@@ -3,6 +3,7 @@
 from collections import Counter, deque
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import datetime
 from math import inf, log
 from time import monotonic
 
@@ -60,11 +61,13 @@ class CallLog:
         self._slices: deque[_TimeSlice] = deque(maxlen=RECENT_SECONDS // _SLICE_SECONDS)
         self.last_refusal: ProviderRefusal | None = None
         """The last error that counts as a failure."""
+        self.last_accepted_at: datetime | None = None
         self.rejected = 0
-        """How many calls in a row the provider has rejected, without errors of a single target."""
+        """How many calls in a row the provider has rejected. A user's wrong addresses count once."""
         self.last_rejection: Refused | None = None
         """The response to the last of these calls."""
         self._rejected_at = -inf
+        self._rejected_users: deque[str] = deque(maxlen=MANY_REJECTED)
         self._streak_began_at: float | None = None
         self._accepted_at = -inf
         self._login: Refused | None = None
@@ -79,16 +82,21 @@ class CallLog:
         return self._clock() < self._accepted_at + RECENT_SECONDS
 
     @property
+    def recent_rejection(self) -> Refused | None:
+        """`last_rejection`, unless it is older than `DENIAL_SECONDS`."""
+        return self.last_rejection if self._clock() < self._rejected_at + DENIAL_SECONDS else None
+
+    @property
     def lacks_permission(self) -> bool:
         """Whether the last of the `rejected` calls was recent, and failed for a missing permission."""
-        last = self.last_rejection
-        return self.is_failing and last is not None and last.owner is ErrorOwner.CREDENTIAL
+        last = self.recent_rejection
+        return last is not None and last.owner is ErrorOwner.CREDENTIAL
 
     @property
     def is_failing(self) -> bool:
         """Whether the last of the `rejected` calls was recent, and probably not its message's fault."""
-        last = self.last_rejection
-        if last is None or self._clock() >= self._rejected_at + DENIAL_SECONDS:
+        last = self.recent_rejection
+        if last is None:
             return False
         is_outage = last.owner in _OUTAGES and (last.provider_wide or self.rejected >= MANY_REJECTED)
         return is_outage or last.owner is ErrorOwner.CREDENTIAL
@@ -125,8 +133,8 @@ class CallLog:
     def end_call(self) -> None:
         self._open_calls -= 1
 
-    def add(self, response: ProviderResponse, seconds: float) -> None:
-        """Add a call and its duration."""
+    def add(self, response: ProviderResponse, seconds: float, user_id: str) -> None:
+        """Add a call, its duration, and the user to whom it was to send."""
         at = self._waiting_since = self._clock()
         number = int(at // _SLICE_SECONDS)
         if not self._slices or self._slices[-1].number != number:
@@ -136,16 +144,21 @@ class CallLog:
         current.latencies[round(log(max(1.0, seconds * 1000), _STEP))] += 1
         if not isinstance(response, Refused):
             if self._streak_began_at is not None or at >= self._accepted_at + RECENT_SECONDS:
-                self._end_streak()
+                self._login = None
+                self._reset_streak(began_at=None)
             self._accepted_at = at
+            self.last_accepted_at = response.at
             return
         is_deferral = response.owner is ErrorOwner.THROTTLE and not response.provider_wide
-        is_gone = response.dead and self.has_accepted_recently  # one user can have many old devices
-        if response.evidence is Evidence.RECIPIENT or is_deferral or is_gone:
+        is_gone = response.dead and self.has_accepted_recently  # a list can have many old devices
+        is_of_recipient = response.owner is ErrorOwner.RECIPIENT
+        is_repeated = is_of_recipient and user_id in self._rejected_users
+        if response.evidence is Evidence.RECIPIENT or is_deferral or is_gone or is_repeated:
             return
         self._add_rejection(response, began_at=at - seconds)
+        if is_of_recipient:
+            self._rejected_users.append(user_id)
         # A rejected recipient only counts once there are so many in a row that they are not the reason.
-        is_of_recipient = response.owner is ErrorOwner.RECIPIENT
         if not response.elsewhere and (not is_of_recipient or self.rejected >= MANY_REJECTED):
             current.failures += 1
             detail = mask_address(response.detail)[:DETAIL_CHARS]
@@ -154,9 +167,7 @@ class CallLog:
     def add_login(self, error: Refused | None) -> None:
         """Add a test of the login, which sends nothing. `error` is None if it has passed."""
         if error is not None and not self.failed_login and not self.is_failing:
-            self._streak_began_at = self._clock()
-            self.rejected = 0
-            self.last_rejection = None
+            self._reset_streak(began_at=self._clock())
         self._login = error
         self._login_at = self._clock()
         if error is None and not self.rejected:
@@ -169,8 +180,7 @@ class CallLog:
         is_current = last and (last.owner in _PERMANENT or began_at < self._rejected_at + DENIAL_SECONDS)
         earlier = last if is_current else self.failed_login
         if earlier is None or not _have_same_cause(earlier, refused):
-            self._streak_began_at = began_at
-            self.rejected = 0
+            self._reset_streak(began_at)
         if last is None and refused.owner in _OUTAGES:
             if not self._outage_starts or began_at >= self._outage_starts[-1] + STEADY_SECONDS:
                 self._outage_starts.clear()
@@ -182,11 +192,12 @@ class CallLog:
         if self.rejected <= MANY_REJECTED:
             self._changed()
 
-    def _end_streak(self) -> None:
+    def _reset_streak(self, began_at: float | None) -> None:
+        """Forget the rejections in a row. `began_at` is the start of the next streak, if there is one."""
         self.rejected = 0
         self.last_rejection = None
-        self._login = None
-        self._streak_began_at = None
+        self._rejected_users.clear()
+        self._streak_began_at = began_at
         self._changed()
 
     def discount_rejection(self) -> None:

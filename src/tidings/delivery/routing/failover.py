@@ -443,7 +443,7 @@ class FailoverRouter[Content, Target]:
             result = "taken" if isinstance(response, ProviderAccepted) else response.owner
             _attempts(self.channel.name, name, result).inc()
             _seconds(self.channel.name, name).observe(send.seconds)
-            route.record_response(response, send.seconds)
+            route.record_response(response, send.seconds, routed.outbound.message.user_id)
             self._bulkhead_of(route).record_response(response, send.seconds)
         return response, send.in_batch
 

@@ -164,9 +164,9 @@ class Route[Content, Target]:
             and await self.budget.reserve(max_wait, self.priority, dry_run=True) is not None
         )
 
-    def record_response(self, response: ProviderResponse, seconds: float) -> None:
+    def record_response(self, response: ProviderResponse, seconds: float, user_id: str) -> None:
         """Add a response and its latency to the provider's statistics and its adaptive rate."""
-        self.calls.add(response, seconds)
+        self.calls.add(response, seconds, user_id)
         if isinstance(response, Refused) and is_provider_throttle(response):
             self.queue.rate.record_throttle(seconds, min(response.retry_after or 1.0, LONGEST_PAUSE))
 

@@ -35,6 +35,7 @@ class ProviderReport(msgspec.Struct, frozen=True, kw_only=True):
     reserved_for: list[Priority] = []
     lanes: list[LanePlace] = []
     calls: CallCounts
+    last_accepted_at: datetime | None = None
     last_refusal: ProviderRefusal | None = None
     status_page: str | None = None
 
@@ -83,6 +84,7 @@ def _build_provider_report(route: Route[Any, Any], file: Providers, *, has_ledge
         reserved_for=[one.lane for one in lanes if one.lane in higher],
         lanes=lanes,
         calls=route.calls.counts(),
+        last_accepted_at=route.calls.last_accepted_at,
         last_refusal=route.calls.last_refusal,
         status_page=config.status_page,
     )

@@ -1,13 +1,23 @@
 """Merges the reports of many workers into one state for each provider, with advice."""
 
 from collections.abc import Mapping, Sequence
+from datetime import datetime, timedelta
 from typing import Final
+
+from msgspec.structs import replace
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.providers import BreakerState, BudgetLeft, ProviderHealth, ProviderState, RecentCalls
 from tidings.delivery.health.provider_states.reports import ProviderReport, WorkerReport
-from tidings.delivery.routing.calls import RECENT_SECONDS, CallCounts, latency_percentile, sum_counts
+from tidings.delivery.routing.calls import (
+    RECENT_SECONDS,
+    STEADY_SECONDS,
+    CallCounts,
+    latency_percentile,
+    sum_counts,
+)
 from tidings.delivery.routing.scope import DEFERS_MANY
+from tidings.kit.ids import now
 from tidings.kit.mail.setup_steps import find_setup_steps
 
 _REMEDIES: Final = {
@@ -79,7 +89,8 @@ def _merge_provider_reports(
     channel: Channel, by_worker: Mapping[str, ProviderReport], budget: BudgetLeft | None, recent: RecentCalls
 ) -> ProviderState:
     """Merge the workers' reports on one provider. The worst state wins."""
-    reports = list(by_worker.values())
+    accepted = [one.last_accepted_at for one in by_worker.values() if one.last_accepted_at]
+    reports = [_without_ended_problem(one, max(accepted, default=None)) for one in by_worker.values()]
     worst = min(reports, key=_severity_rank)
     alike = [one for one in reports if _severity_rank(one) == _severity_rank(worst)]
     refusals = [one.last_refusal for one in reports if one.last_refusal]
@@ -104,6 +115,19 @@ def _merge_provider_reports(
         last_refusal=max(refusals, key=lambda one: one.at, default=None),
         status_page=worst.status_page,
     )
+
+
+def _without_ended_problem(report: ProviderReport, accepted_at: datetime | None) -> ProviderReport:
+    """End a worker's failures if any worker has had a message accepted since. It may get no other message.
+
+    Recent failures stay, because the provider may only reject this worker's machine.
+    """
+    last = report.last_refusal
+    if report.health not in {ProviderHealth.MESSAGES_REJECTED, ProviderHealth.FAILING} or last is None:
+        return report
+    if accepted_at and last.at < min(accepted_at, now() - timedelta(seconds=STEADY_SECONDS)):
+        return replace(report, health=ProviderHealth.IDLE, detail=None)
+    return report
 
 
 def _severity_rank(report: ProviderReport) -> tuple[int, bool, int]:

@@ -79,6 +79,7 @@ class WebPushProvider(PushProvider):
     """Sends to browsers. The token of a device is the endpoint of its subscription."""
 
     reports_displays = True
+    has_shared_server = False
 
     def __init__(self, name: str, config: WebPushConfig, resources: PushResources) -> None:
         self.name = name
