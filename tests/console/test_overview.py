@@ -1,7 +1,9 @@
 """The overview in the console."""
 
 import re
+from contextlib import aclosing
 from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
 from uuid import uuid4
 from zoneinfo import ZoneInfo
 
@@ -12,6 +14,7 @@ from msgspec.structs import replace
 from playwright.async_api import expect
 
 from console.conftest import open_context, start_session
+from support.polling import eventually
 from support.timeouts import TIMEOUT
 from tidings.client.sdk import Tidings
 from tidings.console.layout.measures import is_alarming
@@ -25,7 +28,7 @@ from tidings.console.overview.attention import (
     of_endpoints,
 )
 from tidings.console.overview.chart import MIN_FAILED, draw, scale
-from tidings.console.overview.findings import AttentionList
+from tidings.console.overview.findings import AttentionList, Findings
 from tidings.console.overview.outcomes import compared
 from tidings.console.overview.spans import CHOICES, PERIODS, day_name, span_of
 from tidings.contracts.callbacks import CallbackEndpoint, EndpointStatus
@@ -73,6 +76,8 @@ async def test_chart_links_to_notifications(stack, page, check):
     await expect(page.locator(".bars:not(.strip) > a")).to_have_count(6)
     await page.get_by_role("link", name="30 days").click()
     await expect(page.get_by_role("heading", level=1)).to_contain_text("30 days")
+    await page.set_viewport_size({"width": 360, "height": 800})
+    assert await page.evaluate("document.documentElement.scrollWidth <= innerWidth")
     await page.get_by_text("Show as a table").click()
     await check()
     await page.get_by_role("table").first.get_by_role("link").last.click()
@@ -111,6 +116,23 @@ async def test_overview_without_all_permissions(stack):
         False,
         False,
     )
+
+
+async def test_waiting_notifications_are_unknown_after_a_failed_request(stack):
+    """The last count is not shown as the present one."""
+    async with (
+        Tidings(stack.gateway, stack.ready["api_key"]) as tidings,
+        Tidings(stack.gateway, stack.ready["api_key"][:-4] + "none") as rejected,
+        aclosing(Findings()) as findings,
+    ):
+        context = SimpleNamespace(session=SimpleNamespace(id="ada"), tidings=tidings)
+
+        async def is_unknown():
+            return await findings.backlog(context) is None
+
+        await eventually(lambda: findings.backlog(context))
+        context.tidings = rejected
+        await eventually(is_unknown)
 
 
 def test_overview_is_refreshed_while_checks_run():

@@ -135,8 +135,19 @@ async def test_lanes_are_only_shown_where_providers_replace_each_other(page):
 
 
 @pytest.mark.up
+async def test_rejected_webhooks_are_listed(stack, page, check):
+    """The page also lists the doctor's findings that a provider's health does not show."""
+    rejected = await stack.http.post(f"{stack.gateway}/webhooks/sms/simulator?token=wrong", json={})
+    assert rejected.is_client_error
+    await page.goto("/providers")
+    await page.get_by_role("region", name="Needs attention").get_by_text("webhooks of simulator").wait_for()
+    await check()
+    await stack.restart("sms", signal.SIGTERM)  # a new worker has rejected none
+
+
+@pytest.mark.up
 async def test_failing_provider(stack, page, check):
-    """The open page says who has to fix a provider, and the page of a waiting email names the outage."""
+    """The open page says who has to fix a provider. Other pages show that its notifications wait."""
     await page.goto("/providers")
     push = page.get_by_role("region", name="Push")
     await stack.faults({"provider": "fcm", "status": 503}, {"provider": "smtp", "smtp_code": 421})
@@ -157,6 +168,15 @@ async def test_failing_provider(stack, page, check):
     await page.reload()
     await page.locator(f"a[href='/notifications/{waiting}']").click()
     await page.get_by_text("It is waiting because").wait_for()
+
+    await page.goto("/")
+    await page.locator(".figures").get_by_text("the oldest for").wait_for()
+    text = await page.locator("#overview").inner_text()
+    sent, failed, due = (
+        int(re.search(rf"{words}\s+(\d+)", text)[1])
+        for words in (r"✓\sSent", r"✕\sBounced or failed", "Waiting now")
+    )
+    assert re.search(r"Sent\s+(\S+%)", text)[1] == percent(sent / (sent + failed + due))
 
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
 

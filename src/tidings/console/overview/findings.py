@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import timedelta
 from math import inf
 from time import monotonic
@@ -17,6 +17,7 @@ from tidings.console.layout.request_context import RequestContext
 from tidings.console.overview import attention
 from tidings.console.overview.spans import PERIODS, span_of
 from tidings.contracts.dead_letters import DeadLetterFilter
+from tidings.contracts.providers import ProviderStates
 from tidings.contracts.statistics import Backlog
 from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import now
@@ -125,10 +126,13 @@ class Findings:
             whole=len(sources) == len(_CHECKS) and not is_lacking,
         )
 
-    async def about_providers(self, context: RequestContext) -> AttentionList:
-        """The doctor's findings about providers that their health does not show."""
-        needs = await self.newest(context)
-        return replace(needs, each=[one for one in needs.each if one.words == attention.OF_PROVIDER])
+    async def about_providers(self, context: RequestContext, states: ProviderStates) -> AttentionList:
+        """The doctor's findings about providers that their `states` do not show."""
+        cached = await self._wait_for_findings(context, _check_installation)
+        needs = attention.in_order([*attention.of_providers(states), *(cached.found or ())])
+        return AttentionList(
+            each=[one for one in needs if one.words == attention.OF_PROVIDER], looking=False, whole=False
+        )
 
     def alerts(self, context: RequestContext) -> dict[str, NavigationAlert]:
         """The pages with a problem for the navigation, as far as that is known.

@@ -21,7 +21,7 @@ async def providers(context: SignedIn, findings: NamedDependency[Findings]) -> R
     return context.render(
         "providers/providers.html",
         answer=summarise_providers(states.channels),
-        needs=await findings.about_providers(context),
+        needs=await findings.about_providers(context, states),
         checked_at=states.checked_at,
         channels=[
             {"name": one.channel, "gap": one.gap, "rows": [_build_row(each) for each in one.providers]}
