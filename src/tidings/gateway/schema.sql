@@ -838,6 +838,7 @@ CREATE INDEX schedules_by_recipient ON schedules (((notification ->> 'user_id'))
 CREATE INDEX schedules_by_template ON schedules (COALESCE((notification ->> 'template_id'), 'inline-content'),
         id);
 CREATE INDEX schedules_due ON schedules (due_at) WHERE (due_at IS NOT NULL);
+CREATE INDEX schedules_ongoing ON schedules (owner) WHERE (status <> 'ended');
 
 
 CREATE TABLE send_claims (

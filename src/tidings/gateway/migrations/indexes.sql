@@ -38,6 +38,9 @@ create index dead_letters_by_reason_and_channel on dead_letters (reason, channel
 -- The schedules of a template: its page in the console shows the newest ones.
 create index schedules_by_template on schedules (coalesce(notification ->> 'template_id', 'inline-content'), id);
 
+-- The schedules that can still send: they keep their category, sender and template from being deleted.
+create index schedules_ongoing on schedules (owner) where status <> 'ended';
+
 -- What is on hold or being retried, the oldest of each reason first: each reading of the metrics asks for it.
 create index notifications_held on notifications (reason, id) where status in ('parked', 'retrying');
 

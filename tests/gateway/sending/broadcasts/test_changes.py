@@ -126,6 +126,23 @@ async def test_what_scheduled_work_needs_stays(
         assert (await caster.http.delete(f"{path}/{name}")).status_code == 204
 
 
+async def test_refusal_hides_the_name_of_an_unreadable_broadcast(caster: Caster, audience: Audience):
+    """A key that can delete audiences, but cannot read the broadcast, only learns its id."""
+    broadcast_id = await caster.send(audience, name="Merger", send_at=TOMORROW)
+    key = await caster.http.post("/v1/api-keys", json={"name": audience.id, "scopes": ["users:write"]})
+    other = {"Authorization": f"Bearer {key.json()['key']}"}
+    response = await caster.http.delete(f"/v1/audiences/{audience.id}", headers=other)
+    assert f"is needed by the broadcast {broadcast_id}. " in response.json()["detail"]
+
+
+async def test_template_stays_while_digests_are_unknown(open_gateway: OpenGateway, world: World):
+    """Without the user service, the gateway cannot know whether a digest needs a template."""
+    await world.add_template("weekly-digest-of-tips", NEWS)
+    async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}") as gateway:
+        response = await gateway.delete("/v1/templates/weekly-digest-of-tips")
+    assert (response.status_code, response.json()["code"]) == (503, "users_unavailable")
+
+
 async def test_limited_key_cannot_resume_another_brand(caster: Caster, audience: Audience, world: World):
     """A key that is limited to some senders resumes only broadcasts from these, even with the scope `*`."""
     own, other = f"{audience.id}-own", f"{audience.id}-other"

@@ -18,7 +18,7 @@ from tidings.gateway.sending.accept.from_addresses import DomainChecks
 from tidings.gateway.sending.broadcasts.listing.deletion_guard import DeletionGuard
 from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
 from tidings.gateway.sending.digests.templates import REMEDY, unfit_for_digests
-from tidings.kit.errors import Conflict, invalid_field
+from tidings.kit.errors import Conflict, Unavailable, invalid_field
 from tidings.kit.ids import uuid_of
 from tidings.kit.mail.addresses import domain_of, normal_email
 
@@ -77,7 +77,7 @@ class ForwardedChangeValidator:
         # Callers who are limited to some senders cannot delete any, and must not see names of other keys.
         if is_slug(sender_id) and not call.caller.senders:
             await self._refuse_sender_of_keys(sender_id)
-            await self._needs.check_unused("sender", sender_id)
+            await self._needs.check_unused("sender", sender_id, call.caller)
 
     async def _refuse_sender_of_keys(self, sender_id: str) -> None:
         names = await self._api_keys.list_keys_with_sender(sender_id)
@@ -95,20 +95,20 @@ class ForwardedChangeValidator:
         raise Conflict(message, code="sender_in_use")
 
     async def _fetch_categories(self) -> list[Category]:
-        """All categories; none if the user service is not responding."""
         try:
             found = await self._users.read(Categories, "/categories", params={"limit": "200"})
-        except RemoteUnavailable, RemoteProblem:
-            return []
+        except (RemoteUnavailable, RemoteProblem) as error:
+            message = f"Cannot check the categories, because the user service is not responding: {error}"
+            raise Unavailable(message, code="users_unavailable", retry_after=2) from error
         return found.categories
 
     async def refuse_used_audience(self, call: Call[None]) -> None:
         """Reject the deletion of an audience that broadcasts need."""
         if is_slug(call.ids["id"]):
-            await self._needs.check_unused("audience", call.ids["id"])
+            await self._needs.check_unused("audience", call.ids["id"], call.caller)
 
     async def refuse_used_category(self, call: Call[None]) -> None:
-        """Reject the deletion of a category that API keys use for emails over SMTP, or scheduled work."""
+        """Reject the deletion of a category that scheduled work needs, or API keys for emails over SMTP."""
         category_id = call.ids["id"]
         if not is_slug(category_id) or category_id in ALWAYS_REQUIRED:
             return  # the user service rejects these
@@ -118,7 +118,7 @@ class ForwardedChangeValidator:
                 "Revoke them first"
             )
             raise Conflict(message, code="category_in_use")
-        await self._needs.check_unused("category", category_id)
+        await self._needs.check_unused("category", category_id, call.caller)
 
     async def refuse_used_template(self, call: Call[None]) -> None:
         """Reject the archiving of a template that schedules or digests need."""
@@ -130,7 +130,7 @@ class ForwardedChangeValidator:
                 "Change them first"
             )
             raise Conflict(message, code="template_in_use")
-        await self._needs.check_unused("template", template_id)
+        await self._needs.check_unused("template", template_id, call.caller)
 
 
 def _broadcasts_in(body: object) -> list[UUID]:
