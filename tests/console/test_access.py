@@ -45,8 +45,10 @@ async def test_life_of_an_api_key(page, stack, tidings, check):
     async with Tidings(stack.gateway, first) as billing:
         await billing.notifications.find().page(limit=1)
     await page.get_by_role("link", name="Permissions of this key").click()
+    await page.get_by_text("Create new secret…").click()
     await page.get_by_label("Old secret").select_option("0")
-    await page.get_by_role("button", name="Create new secret").click()
+    await check()
+    await page.get_by_role("button", name="Replace the secret").click()
     await page.get_by_text("stops working immediately").wait_for()
     assert await page.locator("#secret").inner_text() != first
     await page.get_by_role("link", name="Permissions of this key").click()

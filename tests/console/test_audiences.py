@@ -2,6 +2,7 @@
 
 import re
 from datetime import timedelta
+import re
 from uuid import uuid4
 
 import pytest
@@ -259,7 +260,10 @@ async def test_members_from_a_mail_program_and_deleting_their_list(page, check, 
 
 
 async def test_filters_of_newsletters_respect_their_readers(page, check, stack):
-    """A filter of one list takes its category. One of two lists spares those who have left theirs."""
+    """A filter of one list takes its category. One of two lists spares those who have left theirs.
+
+    The link to unsubscribe in its email stops the next broadcast to both lists.
+    """
     tag = uuid4().hex[:8]
     tea, coffee = f"tea-{tag}", f"coffee-{tag}"
     for name in (tea, coffee):
@@ -290,10 +294,23 @@ async def test_filters_of_newsletters_respect_their_readers(page, check, stack):
 
     await write_to(f"Some {tag}", "all", [("member", tea.capitalize()), ("domain", f"{tag}.example")])
     await expect(page.get_by_label("Category")).to_have_value(tea)
-    await write_to(f"Either {tag}", "any", [("member", tea.capitalize()), ("member", coffee.capitalize())])
-    await page.get_by_label("Subject", exact=True).fill("Cups")
-    await page.get_by_label("Text", exact=True).fill("New cups.")
-    for button in ("Continue", "Check before sending", "Send to"):
-        await page.get_by_role("button", name=button).click()
+    either = [("member", tea.capitalize()), ("member", coffee.capitalize())]
+
+    async def check_broadcast(name):
+        await write_to(name, "any", either)
+        await page.get_by_label("Subject", exact=True).fill("Cups")
+        await page.get_by_label("Text", exact=True).fill("New cups.")
+        for button in ("Continue", "Check before sending"):
+            await page.get_by_role("button", name=button).click()
+
+    await check_broadcast(f"Either {tag}")
+    await page.get_by_role("button", name="Send to").click()
     await page.get_by_text("Finished").wait_for()
-    assert [len(await stack.inbox(f"{one}@{tag}.example")) for one in ("gone", "both")] == [0, 1]
+    assert await stack.inbox(f"gone@{tag}.example") == []
+    [summary] = await stack.inbox(f"both@{tag}.example")
+
+    email = (await stack.http.get(f"{stack.simulator}/api/inbox/{summary['id']}")).json()
+    link = re.search(r"https://[\w.:]+/unsubscribe/[\w.~-]+", email["text"])[0]
+    (await stack.http.post(link, data={"List-Unsubscribe": "One-Click"})).raise_for_status()
+    await check_broadcast(f"Again {tag}")
+    await page.get_by_text("No users in this audience would get this broadcast").wait_for()
