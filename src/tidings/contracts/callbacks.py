@@ -186,8 +186,8 @@ class CallbackEndpoint(Outgoing, frozen=True, kw_only=True):
     """A callback endpoint without its secret.
 
     `failures` counts the failed attempts in a row. `failing_since` is the time of the first, until an event
-    is delivered or the URL changes. `owner` is the API key whose notifications the events are about.
-    `last_attempt` is the last attempt to send the newest event.
+    is delivered. `owner` is the API key whose notifications the events are about. `last_attempt` is the last
+    attempt to send the newest event.
     """
 
     id: UUID
@@ -222,6 +222,8 @@ class CallbackEndpoint(Outgoing, frozen=True, kw_only=True):
         last = self.last_attempt
         if self.failing_since:
             cause = (last and last.error) or "It does not accept its events"
+            if last and last.at < self.updated_at:
+                cause += ", before it was last changed or resumed"
             return EndpointHealth(EndpointState.FAILING, cause, self.failing_since)
         if last is None or last.at < self.updated_at:
             return EndpointHealth(EndpointState.UNCONFIRMED)

@@ -103,13 +103,13 @@ async def recover(endpoint_id: FromPath[str], context: SignedIn) -> Response[Any
     """Send failed and missed events again: 5,000 at a time, until the page has requested all of them."""
     its_id = _parse_id(endpoint_id)
     form = context.form
-    since = _parse_since(form.text("since"), context)
+    typed = form.text("since")
+    since = _parse_since(typed, context)
     if isinstance(since, str):
         return await _endpoint_page(its_id, context, fault=since)
     since = since or (await context.tidings.callbacks.read(its_id)).created_at
     recovered = await context.tidings.callbacks.recover(its_id, since=since)
     count = (form.number("count") or 0) + recovered.recovered
-    typed = form.text("since")
     if recovered.more:
         return context.render("callbacks/recovering.html", endpoint_id=its_id, since=typed, count=count)
     return redirect(f"/callbacks/{its_id}?{urlencode({'again': count, 'since': typed})}")

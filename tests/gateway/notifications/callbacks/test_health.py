@@ -14,6 +14,8 @@ from tidings.kit.formats.datetimes import format_time
 
 pytestmark = pytest.mark.expensive
 
+EARLIER = ", before it was last changed or resumed"
+
 
 async def health_of(caller, endpoint):
     return msgspec.convert(await caller.read(endpoint), CallbackEndpoint).health
@@ -53,7 +55,7 @@ async def test_failure_lasts_until_an_event_is_delivered(open_own_gateway, hooks
         assert await reported(gateway) == [(f"callback endpoint {hooks.place}", detail)]
 
         await caller.ask(endpoint, "resume")
-        still = EndpointHealth(EndpointState.FAILING, f"It responded with {status}", health.since)
+        still = EndpointHealth(EndpointState.FAILING, f"It responded with {status}{EARLIER}", health.since)
         assert await health_of(caller, endpoint) == still
 
         hook.usually = 200
@@ -80,17 +82,31 @@ async def test_hanging_endpoint_is_failing(open_own_gateway, hooks):
         assert await reported(gateway) == []
 
 
-@pytest.mark.parametrize(("status", "outcome"), [(200, "delivered"), (500, "failed")])
-async def test_new_url_is_unconfirmed(caller, hooks, status, outcome):
-    """Neither the successes nor the failures of the old URL say anything about the new one."""
-    hook = hooks.new()
-    hook.usually = status
-    endpoint = await caller.add(hook)
+async def test_new_url_is_unconfirmed(caller, hooks):
+    """The successes of the old URL say nothing about the new one."""
+    endpoint = await caller.add(hooks.new())
     assert await health_of(caller, endpoint) == EndpointHealth(EndpointState.UNCONFIRMED)
     await caller.sent()
-    await caller.wait_for(endpoint, **{outcome: 1})
+    await caller.wait_for(endpoint, delivered=1)
     await caller.http.patch(f"/v1/callback-endpoints/{endpoint['id']}", json={"url": hooks.new().url})
     assert await health_of(caller, endpoint) == EndpointHealth(EndpointState.UNCONFIRMED)
+
+
+async def test_editing_is_no_repair(caller, hooks):
+    """A new URL may be wrong too, so the warning stays. The same URL also keeps the count of failures."""
+    hook = hooks.new()
+    hook.usually = 500
+    endpoint = await caller.add(hook)
+    path = f"/v1/callback-endpoints/{endpoint['id']}"
+    await caller.sent()
+    await caller.wait_for(endpoint, failed=1)
+    since = (await health_of(caller, endpoint)).since
+    described = await caller.http.patch(path, json={"url": hook.url, "description": "Orders"})
+    assert described.json()["failures"] > 0
+    moved = await caller.http.patch(path, json={"url": hooks.new().url})
+    assert moved.json()["failures"] == 0
+    still = EndpointHealth(EndpointState.FAILING, f"It responded with 500{EARLIER}", since)
+    assert await health_of(caller, endpoint) == still
 
 
 async def test_resumed_endpoint_is_not_suspended_at_once(own_gateway, caller, hooks):

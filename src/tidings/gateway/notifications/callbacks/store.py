@@ -207,7 +207,7 @@ def _patched_columns(row: asyncpg.Record, given: Mapping[str, object]) -> list[o
         status = EndpointStatus.ACTIVE
         because = None
     # After a new URL, or when its owner enables it, an endpoint is not paused for its earlier failures.
-    fresh = given.get("enabled") is True or "url" in given
+    fresh = given.get("enabled") is True or given.get("url", row["url"]) != row["url"]
     return [*fields, status, because, fresh]
 
 
@@ -258,7 +258,6 @@ _UPDATE = f"""
 update callback_endpoints
 set url = $2, events = $3, channels = $4, description = $5, status = $6, status_because = $7,
     failures = case when $8 then 0 else failures end,
-    failing_since = case when url = $2 then failing_since end,
     rest_until = case when $8 then null else rest_until end,
     updated_at = $9
 where id = $1 returning {_SHOWN}
