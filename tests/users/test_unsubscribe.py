@@ -94,7 +94,7 @@ async def test_unsubscribing(
 async def test_browsers_get_the_result_of_a_form(
     browser: httpx.AsyncClient, add_user: AddUser, news: str
 ) -> None:
-    """They are redirected to it, so that Back and a reload do not send the form again."""
+    """They are redirected to it, so that Back does not send the form again. Mail programs are not."""
     path = link(await add_user(), news)
     for form, words in [({}, "Get these emails again"), ({"resume": "1"}, "You will get these emails again")]:
         answer = await browser.post(
@@ -102,6 +102,9 @@ async def test_browsers_get_the_result_of_a_form(
         )
         assert [one.status_code for one in answer.history] == [303]
         assert words in page_of(answer).words
+    one_click = {"List-Unsubscribe": "One-Click"}
+    answer = await browser.post(path, data=one_click, headers={"Sec-Fetch-Mode": "navigate"})
+    assert answer.status_code == 200
 
 
 @pytest.mark.parametrize("category", ["news", None])

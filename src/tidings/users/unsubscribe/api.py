@@ -36,6 +36,8 @@ MAX_FORM_BYTES = 64 * 1024
 RESUME = "resume"
 """The name of the button that undoes. Mail programs and a form without it unsubscribe."""
 SAVED = "saved"
+ONE_CLICK = "List-Unsubscribe"
+"""The field that mail programs send."""
 
 Centre = NamedDependency[PreferenceCentre]
 PageRequest = Request[Any, Any, Any]
@@ -105,14 +107,14 @@ async def stop(token: FromPath[str], request: PageRequest, preference_centre: Ce
     except Gone:
         # The user may have been erased during this request. The link then acts for its address.
         response = await _apply_link(token, request, preference_centre)
-    return _redirect_browser(request, response, token, RESUME if RESUME in await request.form() else "")
+    form = await request.form()
+    if ONE_CLICK in form:  # RFC 8058 forbids a redirect, even if the mail program runs in a browser
+        return response
+    return _redirect_browser(request, response, token, RESUME if RESUME in form else "")
 
 
 def _redirect_browser(request: PageRequest, response: Response[str], token: str, done: str) -> Response[str]:
-    """Make a browser get the result of its form, so that Back does not ask to send the form again.
-
-    Mail programs must not be redirected (RFC 8058), and they do not navigate.
-    """
+    """Make a browser get the result of its form, so that Back does not ask to send the form again."""
     if request.headers.get("sec-fetch-mode") == "navigate" and response.status_code == HTTPStatus.OK:
         response.status_code = HTTPStatus.SEE_OTHER
         response.set_header("Location", f"./{quote(token, safe='')}{done and f'?{done}=1'}")
@@ -127,7 +129,7 @@ async def _apply_link(token: str, request: PageRequest, preference_centre: Prefe
     if RESUME in form:
         after = await preference_centre.resume(visit)
         return await _unsubscribe_page(request, after, preference_centre, resumed=after.gets_them)
-    one_click = form.get("List-Unsubscribe") == "One-Click"
+    one_click = form.get(ONE_CLICK) == "One-Click"
     if one_click and await preference_centre.stop_in_workspace(visit):
         response = _render_muted_notice(request, visit, preference_centre)
     else:
