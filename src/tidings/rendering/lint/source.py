@@ -2,8 +2,10 @@
 
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from functools import lru_cache
+from threading import Lock
 from typing import Any, NamedTuple, overload
+
+from cachetools import LRUCache, cached
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form, LocalContent, LocalForms, RenderWarning, Source
@@ -354,7 +356,8 @@ def uses_partials(source: str) -> bool:
     return _USES_PARTIAL.search(source) is not None
 
 
-@lru_cache(maxsize=32)
+# Up to 32 sources, but fewer if they have many uses: those of a single source can take 10 MB.
+@cached(LRUCache(16_000, getsizeof=lambda uses: max(len(uses), 500)), lock=Lock())
 def _find_uses(source: str) -> Sequence[VariableUse]:
     """Parse a source once for the many readers of a publication or a preview. They share the result."""
     plain = normalize_source(source, markup=False)

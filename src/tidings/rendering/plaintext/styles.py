@@ -9,6 +9,9 @@ from functools import lru_cache
 from tidings.rendering.syntax.markup import name_set
 from tidings.rendering.syntax.tags import TAGS
 
+MAX_CACHED_CHARS = 1_000
+"""A cached style takes up to 20 times its length in memory, and callers can send styles of any length."""
+
 MAX_SELECTOR_PARTS = 1_000
 """Parts of selectors that are compared with each element. Only rules that can change the text count."""
 
@@ -76,12 +79,11 @@ class ComputedStyle:
 def compute_style(name: str, style: str) -> ComputedStyle:
     """Compute an element's style. The last declaration of a property wins, unless another is `!important`."""
     found = _DECLARATION.findall(f"{_DEFAULTS.get(name, '')};{_strip_comments_and_tags(style).lower()}")
-    return _combine_declarations(name, tuple(found))
+    combine = _combine_cached if len(name) + len(style) <= MAX_CACHED_CHARS else _combine_declarations
+    return combine(name, tuple(found))
 
 
-@lru_cache(maxsize=256)
 def _combine_declarations(name: str, found: tuple[tuple[str, str, str], ...]) -> ComputedStyle:
-    """Emails of one layout share the result. Its key has no text and no URL, so it keeps no secret."""
     css: dict[str, str] = {}
     for key, value, _ in sorted(found, key=lambda declaration: bool(declaration[2])):
         css[key] = value.strip()
@@ -101,6 +103,10 @@ def _combine_declarations(name: str, found: tuple[tuple[str, str, str], ...]) ->
         after=_gap_on_side(css, "right"),
         between=between if css.get("display", "").endswith(("flex", "grid")) else Gap.NONE,
     )
+
+
+# Emails of one layout share their styles. The key leaves out `background`, whose URL may contain a secret.
+_combine_cached = lru_cache(maxsize=256)(_combine_declarations)
 
 
 def style_varies(style: str) -> bool:
