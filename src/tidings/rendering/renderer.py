@@ -319,14 +319,17 @@ class _FieldRenderer(msgspec.Struct, frozen=True):
         except EngineError:
             self._check_nulls(form, field_name, variant, self.nulls)  # it names a null that caused the error
             raise
-        if field_name not in form.may_be_empty and (
-            not self.engine.has_printed_plain_values
-            or self.nulls.marked_variables(form.variables_changed_by(field_name))
-        ):
+        if field_name not in form.may_be_empty and self._may_have_printed_null(form, field_name, self.nulls):
             self._check_nulls(form, field_name, variant, self.nulls, text)
         if (null := self.nulls.find_printed_null(text)) is not None:
             raise null_error(NullError(null))
         return text
+
+    def _may_have_printed_null(self, form: _CompiledForm, field_name: str, nulls: NullTracker) -> bool:
+        """Whether the latest rendering may have printed a null, or a text made from one, as by `upper`."""
+        if not self.engine.has_printed_plain_values:
+            return True
+        return bool(nulls.marked_variables(form.variables_changed_by(field_name)))
 
     def _render_variant(self, form: _CompiledForm, field_name: str, variant: _SourceVariant) -> str:
         """Render one field of a template, such as the subject, with the source rewrites in `variant`.
