@@ -14,6 +14,7 @@ from tidings.client.sdk import Tidings
 from tidings.console.audit.words import ACTIONS, line_of
 from tidings.contracts.keys import NewApiKey
 from tidings.contracts.scopes import Role
+from tidings.contracts.secrets import HIDDEN
 from tidings.contracts.users import NewUser, UserPatch
 from tidings.kit.audit.entries import AuditEntry
 from tidings.kit.ids import new_id, now
@@ -66,7 +67,7 @@ def test_replay_has_a_link():
 
 
 async def test_entries_name_their_object_and_keep_values(page, stack, browser, check):
-    """The log says whose session ended, and whose messages were cancelled or withdrawn, in which topic."""
+    """The log says whose session ended, and whose messages were cancelled or withdrawn."""
     name = f"Grace {uuid4().hex}"
     topic = f"order_{uuid4().hex}"
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
@@ -86,9 +87,16 @@ async def test_entries_name_their_object_and_keep_values(page, stack, browser, c
     await expect(page.get_by_role("row", name=f"ended the session of {name}")).to_be_visible()
     for words in ("cancelled notifications of a filter", "withdrew inbox messages"):
         row = page.get_by_role("row", name=words).first
-        await expect(row).to_contain_text(f"topic: {topic}")
+        await expect(row).to_contain_text(f"topic: {HIDDEN}")
         await expect(row).to_contain_text(f"user: {name}")
     await check()
+    rotated = await stack.http.post(f"{stack.gateway}/v1/api-keys/{key.id}/rotate", json={})
+    file = await page.request.get(f"/audit-log.csv?subject={key.id}")
+    assert f"prefix: {rotated.json()['prefix']}" in await file.text()
+    (await stack.http.delete(f"{stack.gateway}/v1/users/{user.id}")).raise_for_status()
+    await page.goto("/audit-log?action=notifications.cancelled")
+    row = page.get_by_role("row", name="cancelled notifications of a filter").first
+    await expect(row).to_contain_text(f"user id: {user.id}", ignore_case=True)
 
 
 def test_values_stay_as_they_are():

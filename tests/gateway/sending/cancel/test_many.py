@@ -17,6 +17,7 @@ from tidings.contracts.cancels import MAX_CANCELS, MAX_LEFT
 from tidings.contracts.codes import Status
 from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.notifications import NotificationFilter
+from tidings.contracts.secrets import HIDDEN
 from tidings.delivery.ledger.store import Ledger
 
 pytestmark = pytest.mark.background_jobs
@@ -176,6 +177,22 @@ async def test_cancelling_many_is_audited(caller: Caller) -> None:
     entries = (await caller.http.get("/v1/audit-log", params=query)).json()["entries"]
     mine = [entry for entry in entries if entry["subject"] == str(group)]
     assert [entry["detail"] for entry in mine] == [{"cancelled": 1}]
+
+
+async def test_audited_filter_has_nothing_that_an_erasure_deletes(caller: Caller) -> None:
+    """The entry names a user or a topic, but never a user's topic, or a replace key."""
+    name = f"clinic-{uuid4().hex}"
+    user_id = caller.new_body()["user_id"]
+    for given, logged in (
+        ({"topic": name}, {"topic": name}),
+        ({"topic": name, "user_id": user_id}, {"topic": HIDDEN, "user_id": user_id}),
+        ({"replace_key": name}, {"replace_key": HIDDEN}),
+    ):
+        await caller.send(send_at=in_a_while(), **given)
+        await caller.cancel_many(filter=given)
+        query = {"action": "notifications.cancelled", "subject": "filter", "limit": 1}
+        (entry,) = (await caller.http.get("/v1/audit-log", params=query)).json()["entries"]
+        assert entry["detail"] == {"cancelled": 1} | logged
 
 
 @pytest.mark.parametrize(

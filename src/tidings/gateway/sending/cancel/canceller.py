@@ -14,6 +14,7 @@ from prometheus_client import Counter
 
 from tidings.contracts.cancels import MAX_CANCELS, CancelAnswer, CancelItem, CancelProblem, NewCancels
 from tidings.contracts.codes import Status
+from tidings.contracts.secrets import HIDDEN
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.history.search.store import NOTIFICATION
 from tidings.gateway.notifications.progress import LockedNotification
@@ -137,12 +138,18 @@ def _audit_subject(wanted: NewCancels) -> str:
 
 
 def describe_selection(wanted: NewCancels) -> dict[str, object]:
-    """The first request ids, or the filter, for the audit log, without values that an erasure deletes."""
+    """The first request ids, or the filter, for the audit log.
+
+    An erasure deletes a user's topics and replace keys, but cannot change the log. So they are dots here.
+    """
     if wanted.request_ids is not None:
         return {"request_ids": wanted.request_ids[:MAX_AUDITED_REQUESTS]}
     given = msgspec.to_builtins(wanted.filter) or {}
-    given |= {"replace_key": None, "user_id": uuid_of(given.get("user_id") or "")}
-    return {name: value for name, value in msgspec.to_builtins(given).items() if value is not None}
+    personal = {"replace_key"}
+    if "user_id" in given:
+        given["user_id"] = str(uuid_of(given["user_id"]) or HIDDEN)
+        personal.add("topic")
+    return {name: HIDDEN if name in personal else value for name, value in given.items()}
 
 
 def _cancel_error(
