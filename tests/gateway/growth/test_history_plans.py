@@ -3,6 +3,7 @@
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import timedelta
+from itertools import pairwise
 from uuid import UUID
 
 import asyncpg
@@ -268,3 +269,16 @@ async def test_no_statement_needs_a_step_that_is_turned_off(installation):
     assert await eraser.apply_next(unsettled_after=timedelta(hours=1))
     await SearchStore(watched).outcomes(NewLookup(request_ids=["grown-3"]), sandbox=False)
     assert await watched.plans(watched.forget())
+
+
+@with_any_statistics
+async def test_repeats_of_repeats(installation):
+    """The explanation of an original finds all its repeats, and reads no other notifications."""
+    chain = sorted(installation.ids)[-3:]
+    for original, repeat in pairwise(chain):
+        await installation.database.execute(
+            "update notifications set replay_of = $1 where id = $2", UUID(original), UUID(repeat)
+        )
+    async with installation.reads_fewer_than(FEW_ROWS):
+        explained = await installation.get(f"/v1/notifications/{chain[0]}/explain")
+    assert explained["replays"] == chain[1:]

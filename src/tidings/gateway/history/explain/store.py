@@ -92,14 +92,7 @@ select coalesce(k.name, n.owner) as caller, n.queued_at, n.dispatch_at, n.group_
     case when n.message @> '{"is_digest": true}' then n.message #>> '{variables,count}' end as event_count,
     (select id from dead_letters where notification_id = n.id order by id desc limit 1) as dead_letter_id,
     array(
-        with recursive repeats (id) as (
-            select id from notifications where replay_of = n.id
-            union all
-            select later.id from repeats, lateral (
-                select id from notifications where replay_of = repeats.id offset 0
-            ) as later
-        )
-        select id from (select id from repeats order by id desc limit $2) as newest order by id
+        select id from (select id from repeats_of(n.id) order by id desc limit $2) as newest order by id
     ) as replays
 from notifications n left join api_keys k on k.id::text = n.owner
 where n.id = $1
