@@ -34,7 +34,7 @@ AWAY = {
 AGAIN_SECONDS = "5"
 NO_PERMISSION = "You do not have permission for this"
 RETAINED = "Notifications are deleted after 90 days, unless your administrator has changed that."
-OWNED = {"unknown_broadcast", "unknown_schedule", "unknown_callback_endpoint"}
+OWNED = {"unknown_broadcast", "unknown_callback_endpoint"}
 OWNED_BY_OTHERS = "If a colleague has created it, only they and colleagues with the role admin can see it."
 DAMAGED = "The address is incomplete, or contains a mistake. You can search for the page at the top."
 

@@ -9,7 +9,7 @@ import asyncpg
 import httpx
 import pytest
 
-from gateway.conftest import OpenGateway
+from gateway.conftest import TEST_API_KEY, OpenGateway
 from gateway.keys import add_key
 from gateway.sending.schedules.conftest import Add, NewSchedule, made_by, read_schedule, turn_back, wall
 from gateway.sending.schedules.test_worker import copies
@@ -149,12 +149,18 @@ async def test_listing_schedules(
 async def test_schedules_belong_to_the_api_key(
     gateway: httpx.AsyncClient, add: Add, admin: asyncpg.Connection
 ) -> None:
-    """A key that cannot read notifications cannot change the schedules of another key."""
+    """Neither a test key nor a key that cannot read notifications reaches the schedules of another key."""
     path = f"/v1/schedules/{(await add())['id']}"
-    headers = {"Authorization": f"Bearer {await add_key(admin, 'notifications:write')}"}
-    for method, end in (("POST", "/pause"), ("POST", "/resume"), ("DELETE", "")):
-        response = await gateway.request(method, path + end, headers=headers)
-        assert (response.status_code, response.json()["code"]) == (404, "unknown_schedule")
+    sender = {"Authorization": f"Bearer {await add_key(admin, 'notifications:write')}"}
+    tester = {"Authorization": f"Bearer {TEST_API_KEY}"}
+    for headers in (sender, tester):
+        for method, end in (("POST", "/pause"), ("POST", "/resume"), ("DELETE", "")):
+            response = await gateway.request(method, path + end, headers=headers)
+            assert (response.status_code, response.json()["code"]) == (404, "unknown_schedule")
+    assert (await gateway.get(path, headers=sender)).status_code == 403
+    assert (await gateway.get(path, headers=tester)).status_code == 404
+    listed = await gateway.get("/v1/schedules", params={"all_keys": True}, headers=tester)
+    assert listed.json()["schedules"] == []
     assert (await gateway.get(path)).json()["status"] == "active"
 
 
