@@ -1,5 +1,6 @@
 """After a correction, a repeat or an erasure, the pages show the present state."""
 
+import re
 from collections.abc import AsyncIterator
 from datetime import timedelta
 from uuid import UUID, uuid4
@@ -7,6 +8,7 @@ from uuid import UUID, uuid4
 import pytest
 from playwright.async_api import expect
 
+from support.commands import run_command
 from support.polling import eventually
 from support.world import fresh_address
 from tidings.client.sdk import Tidings
@@ -40,7 +42,7 @@ async def fail_for(stack, tidings, user):
 
 
 async def test_send_again_after_a_correction(stack, tidings, page, check):
-    """The notification's button sends what was saved in its dead letter."""
+    """The notification's button and the command both send what was saved in its dead letter."""
     user = await tidings.users.add(NewUser(email=fresh_address()))
     letter = await fail_for(stack, tidings, user)
     await page.goto(f"/dead-letters/{letter.id}")
@@ -54,6 +56,10 @@ async def test_send_again_after_a_correction(stack, tidings, page, check):
     await stack.wait_settled(page.url.rpartition("/")[2])
     (email,) = await stack.inbox(user.email)
     assert "Corrected" in email["subject"]
+    code, shown = await run_command("repeat", str(letter.notification_id), env=stack.client_variables)
+    assert code == 0, shown
+    await stack.wait_settled(shown.strip())
+    assert ["Corrected" in one["subject"] for one in await stack.inbox(user.email)] == [True, True]
 
 
 async def test_corrected_address(stack, tidings, page, check):
@@ -75,6 +81,9 @@ async def test_corrected_address(stack, tidings, page, check):
     await expect(page.get_by_role("link", name="Wanda Typo", exact=True)).to_be_visible()
     await expect(page.get_by_text("Nothing is sent there")).to_be_visible()
     await check()
+    await page.get_by_role("link", name="Wanda Typo", exact=True).click()
+    for one in (original, repeat.id):
+        await expect(page.locator(f"#sent a[href='/notifications/{one}']")).to_be_visible()
     last = await tidings.notifications.repeat(repeat.id)
     await stack.wait_settled(str(last.id))
     await page.goto(f"/notifications/{original}")
@@ -112,6 +121,9 @@ async def test_erased_user_leaves_nothing_to_do(stack, tidings, page, check):
     letter = await fail_for(stack, tidings, user)
     replayable = DeadLetterFilter(ids=[letter.id], redacted=False)
     assert (await tidings.dead_letters.groups(replayable)).groups
+    await page.goto("/")
+    alarms = page.locator(".needs a[href^='/dead-letters?']")
+    await expect(alarms.first).to_have_attribute("href", re.compile("redacted=no"))
     await page.goto(f"/people/{user.id}/erase")
     await page.get_by_label("to confirm").fill(user.email)
     await page.get_by_role("button", name="Erase permanently").click()
@@ -142,7 +154,7 @@ async def test_details_name_the_other_user_of_an_address(tidings, page, check):
     await page.goto(f"/people/{user.id}/details")
     await page.get_by_role("textbox", name="Email address").fill(address)
     await page.get_by_role("button", name="Save").click()
-    await expect(page.get_by_text("is also that of Grace Owner")).to_be_visible()
+    await expect(page.get_by_text("is also used by Grace Owner")).to_be_visible()
     await check()
 
 

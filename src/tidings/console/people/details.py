@@ -91,7 +91,7 @@ async def describe_shared_addresses(context: RequestContext, form: Form, saved: 
             continue
         found = await optional(people_known_as(context.tidings, address), [])
         if others := [one.name or one.external_id for one in found if one.external_id and one.id != saved.id]:
-            sentences.append(f"This {kind.noun} is also that of {listed(others)}. Check that it is right")
+            sentences.append(f"This {kind.noun} is also used by {listed(others)}. Check that it is right")
     return sentences
 
 

@@ -61,11 +61,8 @@ class SearchResults:
             *(f"/notifications/{one.id}" for one in self.notifications),
             *(f"/dead-letters/{one.id}" for one in self.dead_letters),
         ]
-        return (
-            paths[0]
-            if len(paths) == 1 and not (self.away or self.by_subject or self.at_former_address)
-            else None
-        )
+        has_more_to_say = self.away or self.by_subject or self.at_former_address
+        return paths[0] if len(paths) == 1 and not has_more_to_say else None
 
     def __bool__(self) -> bool:
         records = (self.people, self.notifications, self.dead_letters, self.suppressions, self.changes)
