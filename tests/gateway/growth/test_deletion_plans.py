@@ -27,7 +27,7 @@ async def test_oldest_work_counts_and_the_history_is_not_read(database):
         await database.execute(statement, ROWS, timeout=60)
     await database.execute("analyze notifications, schedules", timeout=60)
     for table, status in (("notifications", "sent"), ("schedules", "ended")):
-        finish = f"update {table} set status = $1 where id > lpad($2::integer::text, 32, '0')::uuid"
+        finish = f"update {table} set status = $1 where id > lpad($2::integer::text, 32, '0')::uuid"  # noqa: S608
         await database.execute(finish, status, WAITING, timeout=60)
     await statements_of(database)
     with pytest.raises(Conflict, match=r"the schedule 0[0-]+1, the scheduled notification 0[0-]+1\. "):
@@ -59,10 +59,10 @@ insert into notifications
 select lpad(n::text, 32, '0')::uuid, '', '', 'email', 'erased', '', 'scheduled', {_SENDER}, '{{}}',
     now(), now()
 from generate_series(1, $1) as n
-"""
+"""  # noqa: S608 - a constant of ours
 ADD_SCHEDULES = f"""
 insert into schedules
     (id, owner, sandbox, rrule, start_at_local, notification, status, zone, created_at, updated_at)
 select lpad(n::text, 32, '0')::uuid, '', false, 'FREQ=DAILY', now(), {_SENDER}, 'paused', 'UTC', now(), now()
 from generate_series(1, $1) as n
-"""
+"""  # noqa: S608 - a constant of ours

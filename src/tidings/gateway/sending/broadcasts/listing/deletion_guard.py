@@ -9,11 +9,11 @@ from tidings.contracts.scopes import Scope
 from tidings.gateway.access.credentials.visibility import owner_filter_for
 from tidings.gateway.sending.accept.templates import TemplateChecks
 from tidings.gateway.sending.broadcasts.states import IS_ONGOING
-from tidings.kit.security.auth import Principal
 from tidings.kit.errors import Conflict, Unavailable
 from tidings.kit.postgres.database import Database
 from tidings.kit.postgres.planner import BY_INDEX, planner_sql
 from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.security.auth import Principal
 
 type NeededKind = Literal["audience", "category", "sender", "template"]
 
