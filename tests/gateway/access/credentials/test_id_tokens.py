@@ -109,13 +109,20 @@ async def test_role_from_an_address(claim, in_token, in_userinfo, role) -> None:
     assert identity.claimed.endswith(advice) == (role is None)
 
 
-async def test_address_without_a_mark_needs_the_access_token() -> None:
+@pytest.mark.parametrize("others", [{}, {"email_verified": None}, {"phone_number_verified": True}])
+async def test_address_without_a_mark_needs_the_access_token(others) -> None:
     """Leaving out the access token does not hide the mark in userinfo."""
     provider = Provider(email=ADA, email_verified=False)
     id_tokens = IdTokenVerifier(provider, "tidings", roles_claim="email", roles=[f"{ADA}=admin"])
     with pytest.raises(Unauthenticated, match="Send `access_token` too"):
-        await id_tokens.check(signed(email=ADA), SECRET)
+        await id_tokens.check(signed(email=ADA, **others), SECRET)
     assert (await id_tokens.check(signed(email=ADA, email_verified=True), SECRET)).role == Role.ADMIN
+
+
+async def test_group_needs_no_access_token(id_tokens: IdTokenVerifier) -> None:
+    """Another group's name may look like an address, as that of a mailing list does."""
+    token = signed(app={"roles": ["boss", "all@example.com"]})
+    assert (await id_tokens.check(token, SECRET)).role == Role.ADMIN
 
 
 @pytest.mark.parametrize(

@@ -66,7 +66,7 @@ class IdTokenVerifier:
     async def check(self, token: str, nonce_secret: str, access_token: str | None = None) -> Identity:
         """Verify an ID token and return the person's identity.
 
-        If the ID token has no roles, or an address in their place, the provider's userinfo is read with the
+        If the ID token has no roles, or an address gives one, the provider's userinfo is read with the
         `access_token`. An address that either marks as unverified gives no role, whichever claim contains it.
 
         Raises:
@@ -82,10 +82,10 @@ class IdTokenVerifier:
             raise _invalid_token_error("its nonce belongs to another sign-in")
         info: Mapping[str, Any] = {}
         values = claim_values(claims, self._roles_claim)
-        has_address = any("@" in value or value.startswith("+") for value in values)
-        if access_token and (has_address or not values):
+        marks = {_mark_of(value) for value, _, _ in self._grants if value in values} - {""}
+        if access_token and (marks or not values):
             info = await self._read_userinfo(claims["sub"], access_token)
-        elif has_address and not any(f"{name}_verified" in claims for name in ADDRESSES):
+        elif any(claims.get(mark) is None for mark in marks):
             raise _invalid_token_error(
                 "it does not say whether its address is verified. Send `access_token` too"
             )
@@ -140,6 +140,13 @@ def claim_values(claims: Mapping[str, Any], name: str) -> list[str]:
         for part in name.split("."):
             found = found.get(part) if isinstance(found, Mapping) else None
     return [str(value) for value in (found if isinstance(found, list) else [found]) if value is not None]
+
+
+def _mark_of(value: str) -> str:
+    """The claim that says whether `value` is verified; empty if it is no address."""
+    if "@" in value:
+        return "email_verified"
+    return "phone_number_verified" if value.startswith("+") else ""
 
 
 def _unverified_addresses(claims: Mapping[str, Any]) -> set[str]:
