@@ -124,7 +124,7 @@ tests:
           - exp_labels: { channel: sms, severity: page }
             exp_annotations:
               summary: "Critical notifications wait for a provider (sms)"
-              description: "A critical notification by sms, such as a login code, was due 3m 0s ago. Its provider has accepted neither it nor another one since."
+              description: "A critical notification by sms, such as a login code, was due 3m 0s ago. No provider has confirmed it."
               runbook_url: docs/runbooks.md#tidingscriticalnotsent
   - name: a critical notification is stuck
     interval: 1m

@@ -234,7 +234,7 @@ groups:
           summary: Critical notifications wait for a provider ({{ $labels.channel }})
           description: >-
             A critical notification by {{ $labels.channel }}, such as a login code, was due {{ $value |
-            humanizeDuration }} ago. Its provider has accepted neither it nor another one since.
+            humanizeDuration }} ago. No provider has confirmed it.
           runbook_url: docs/runbooks.md#tidingscriticalnotsent
       - alert: TidingsNotificationsWaiting
         expr: |

@@ -147,8 +147,8 @@ class Retry:
 
     Without `after`, the retry schedule decides. `counted=False` uses up no attempt, because no provider was
     called. `is_turn`: a rate limiter has reserved the retry's time, so no jitter is added. `attempt` is set
-    if a device or destination counts its own attempts. Do not rename fields: they are stored in Redis by
-    name.
+    if a device or destination counts its own attempts. `is_for_recipient`: the cause only affects this
+    mailbox, device or destination. Do not rename fields: they are stored in Redis by name.
     """
 
     reason: Reason
@@ -158,6 +158,7 @@ class Retry:
     counted: bool = True
     is_turn: bool = False
     attempt: int = 0
+    is_for_recipient: bool = False
 
 
 @dataclass(frozen=True, slots=True)

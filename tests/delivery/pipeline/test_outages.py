@@ -2,6 +2,7 @@
 
 import asyncio
 from datetime import timedelta
+from uuid import uuid4
 
 import pytest
 from structlog.testing import capture_logs
@@ -11,7 +12,8 @@ from delivery.outside import fault_fired, misbehave, smtp
 from support.metrics import sample
 from support.polling import eventually
 from support.ports import free_port
-from tidings.contracts.codes import Priority
+from support.world import WELCOME
+from tidings.contracts.codes import Priority, WhenAmbiguous
 from tidings.kit.ids import now
 
 AGE = timedelta(minutes=2)
@@ -45,7 +47,6 @@ def critical_wait():
         {"smtp_code": 451},
         {"smtp_code": 451, "text": "4.7.1 Try again later"},
         {"smtp_code": 421},
-        {"drop_connection": True},
     ],
 )
 async def test_code_waits_until_it_is_sent(worker, simulator, new_code, address, fault):
@@ -70,6 +71,21 @@ async def test_code_waits_for_a_silent_provider(worker, simulator, new_code, add
     assert not critical_wait()
 
 
+@pytest.mark.parametrize("policy", [WhenAmbiguous.GIVE_UP, WhenAmbiguous.WAIT, WhenAmbiguous.RETRY])
+async def test_lost_responses_count_from_the_second(worker, simulator, world, new_code, address, *, policy):
+    """One such code has probably arrived. An acceptance between two of them starts the count again."""
+    template = {"id": uuid4().hex, "category": "general", "content": {"en": WELCOME}}
+    await world.templates.add("/templates", {**template, "when_ambiguous": policy})
+    await misbehave(simulator, {"drop_response": True, "match": address})
+    await deliver(worker, new_code(template_id=template["id"]))
+    assert not critical_wait()
+    await deliver(worker, new_code(template_id=template["id"], accepted_at=now()))
+    assert critical_wait() >= AGE
+    await deliver(worker, new_code(user_id=await world.add_user(email=f"{uuid4().hex}@example.com")))
+    await deliver(worker, new_code(template_id=template["id"], accepted_at=now()))
+    assert not critical_wait()
+
+
 async def test_code_that_expires_in_an_outage_still_counts(worker, simulator, new_code, several, address):
     """Otherwise, codes that expire quickly would never wait long enough for an alert."""
     await misbehave(simulator, {"smtp_code": 421, "match": address})
@@ -81,15 +97,28 @@ async def test_code_that_expires_in_an_outage_still_counts(worker, simulator, ne
     assert critical_wait() >= AGE
 
 
-async def test_wait_ends_if_the_provider_accepts_another_code(worker, simulator, world, new_code, address):
-    """The provider works, also if the first code fails again."""
+@pytest.mark.parametrize("priority", [Priority.CRITICAL, Priority.NORMAL])
+async def test_wait_ends_if_the_provider_accepts_another_message(
+    worker, simulator, world, new_code, address, *, priority
+):
+    """The provider works, so the recipient is the cause, also if the code fails again."""
     code = new_code()
     await misbehave(simulator, {"smtp_code": 451, "match": address})
     await deliver(worker, code)
-    await deliver(worker, new_code(user_id=await world.add_user(email="accepted-code@example.com")))
+    other = await world.add_user(email=f"{uuid4().hex}@example.com")
+    await deliver(worker, new_code(user_id=other, priority=priority))
     assert not critical_wait()
     await deliver(worker, code, attempt=2)
     assert not critical_wait()
+
+
+async def test_rejected_credentials_count_beside_other_messages(worker, simulator, world, new_code, address):
+    """The provider may reject only the sender of codes, so a newsletter proves nothing."""
+    await misbehave(simulator, {"smtp_code": 554, "text": "5.7.1 Relay access denied", "match": address})
+    await deliver(worker, new_code())
+    other = await world.add_user(email=f"{uuid4().hex}@example.com")
+    await deliver(worker, new_code(user_id=other, priority=Priority.NORMAL))
+    assert critical_wait() >= AGE
 
 
 @pytest.mark.parametrize(
@@ -106,6 +135,13 @@ async def test_other_messages_do_not_count(worker, simulator, new_code, address,
     """Only critical messages count, and only if a provider keeps them from being sent."""
     await misbehave(simulator, {"smtp_code": smtp_code, "match": address})
     await deliver(worker, new_code(**changed))
+    assert not critical_wait()
+
+
+async def test_busy_mailbox_does_not_count(worker, simulator, new_code, address):
+    """The response names the recipient as the cause, and asks for no particular delay."""
+    await misbehave(simulator, {"smtp_code": 450, "text": "4.2.1 Mailbox busy", "match": address})
+    await deliver(worker, new_code())
     assert not critical_wait()
 
 

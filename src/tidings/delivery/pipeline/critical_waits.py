@@ -17,7 +17,7 @@ from prometheus_client import Gauge
 from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.messages import DeliveryMessage
 from tidings.delivery.outcome import Expired, Failed, Outcome, Retry, Sent
-from tidings.delivery.pipeline.provider_outcomes import waits_for_provider
+from tidings.delivery.pipeline.provider_outcomes import PROVIDER_REASONS
 from tidings.kit.broker.port import Delay, Settlement
 
 RETURN_SECONDS: Final = 10.0
@@ -33,7 +33,10 @@ CRITICAL_WAIT = Gauge(
 
 
 class _Wait(NamedTuple):
-    """A wait, in seconds since 1970. `provider` is None until one has failed."""
+    """A wait, in seconds since 1970.
+
+    It stops counting when `provider` accepts any message. Without one, it stops when a critical one is sent.
+    """
 
     since: float
     until: float
@@ -46,6 +49,7 @@ class CriticalWaits:
     def __init__(self, channel: Channel) -> None:
         self._waits = TLRUCache[UUID, _Wait](inf, ttu=lambda _id, wait, _now: wait.until, timer=time)
         self._accepted_at: dict[str | None, float] = defaultdict(float)
+        self._unanswered_since: dict[str | None, float] = defaultdict(float)
         CRITICAL_WAIT.labels(channel).set_function(self._longest_wait)
 
     @contextmanager
@@ -67,22 +71,30 @@ class CriticalWaits:
     def record_outcome(self, message: DeliveryMessage, outcome: Outcome, settlement: Settlement) -> None:
         """End the wait of a message, unless a provider is the reason why it was not sent."""
         wait = self._waits.pop(message.notification_id, None)
+        if isinstance(outcome, Sent):
+            for provider in (outcome.taken.provider, None) if wait else (outcome.taken.provider,):
+                self._accepted_at[provider] = max(self._accepted_at[provider], outcome.taken.at.timestamp())
+            return
         if wait is None:
             return
+        if isinstance(outcome, Retry | Failed) and outcome.reason is Reason.OUTCOME_UNKNOWN:
+            since = self._unanswered_since[outcome.provider]
+            if since <= self._accepted_at[outcome.provider]:
+                # One lost response is no outage, and the message has probably arrived. Two in a row are.
+                self._unanswered_since[outcome.provider] = wait.since
+                return
+            wait = wait._replace(since=since, provider=outcome.provider)
         match outcome, settlement:
-            case Sent(taken=taken), _:
-                for provider in (taken.provider, None):
-                    self._accepted_at[provider] = max(self._accepted_at[provider], taken.at.timestamp())
-                return
-            case Retry() as retry, Delay(seconds=seconds) if waits_for_provider(retry):
-                is_last = time() + seconds >= _expiry_of(message)
-                seconds += LOST_SECONDS if is_last else RETURN_SECONDS
-                wait = wait._replace(until=time() + seconds, provider=retry.provider)
+            case Retry(is_for_recipient=False) as retry, Delay() as delay if retry.reason in PROVIDER_REASONS:
+                returns_at = time() + delay.seconds
+                until = returns_at + (LOST_SECONDS if returns_at >= _expiry_of(message) else RETURN_SECONDS)
+                # A provider may reject the sender of login codes, and accept all other messages.
+                provider = None if retry.reason is Reason.CREDENTIAL_REFUSED else retry.provider
+                self._waits[message.notification_id] = _Wait(wait.since, until, provider)
             case Expired() | Failed(reason=Reason.OUTCOME_UNKNOWN), _:
-                wait = wait._replace(until=time() + LOST_SECONDS)
+                self._waits[message.notification_id] = wait._replace(until=time() + LOST_SECONDS)
             case _:
-                return
-        self._waits[message.notification_id] = wait
+                pass
 
     def _longest_wait(self) -> float:
         """If the provider has accepted another message since, it works, and this one is the cause."""

@@ -19,7 +19,7 @@ from tidings.contracts.texts import detail_without_text
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Contact
 from tidings.delivery.outcome import Attempt, Outcome, Retry, Sent
-from tidings.delivery.pipeline.provider_outcomes import PROVIDER_FAILURES, PROVIDER_LIMITS
+from tidings.delivery.pipeline.provider_outcomes import PROVIDER_REASONS
 from tidings.delivery.pipeline.settlement import RetrySchedule, plan_settlement
 from tidings.delivery.reporting.messages import DeliveryKind
 from tidings.kit.broker.port import Delay, Delivery, Settlement
@@ -29,7 +29,7 @@ from tidings.kit.telemetry.outages import log_outage
 REPORT_SECONDS: Final = 0.2
 """How long a finished message waits for others, of its list or later ones, to share a report."""
 _INFO_STATUSES = frozenset({Status.SENT, Status.SUPPRESSED, Status.EXPIRED, Status.CANCELLED})
-_OUTAGE_REASONS = PROVIDER_FAILURES | PROVIDER_LIMITS | {Reason.SERVICE_UNAVAILABLE}
+_OUTAGE_REASONS = PROVIDER_REASONS | {Reason.SERVICE_UNAVAILABLE}
 _AGE_BUCKETS = (0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800, 7200, 86400)
 
 OUTCOMES = Counter(

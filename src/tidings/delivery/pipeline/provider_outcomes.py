@@ -37,10 +37,8 @@ REASONS = {
     ErrorOwner.AMBIGUOUS: Reason.OUTCOME_UNKNOWN,
 }
 """The reason that timelines show for each owner of an error."""
-PROVIDER_FAILURES = frozenset({Reason.PROVIDER_UNAVAILABLE, Reason.OUTCOME_UNKNOWN})
-PROVIDER_LIMITS = frozenset(
-    {Reason.CREDENTIAL_REFUSED, Reason.PROVIDER_THROTTLED, Reason.BUDGET_SPENT, Reason.PACED}
-)
+PROVIDER_REASONS = frozenset({*REASONS.values(), Reason.BUDGET_SPENT, Reason.PACED})
+"""A retry with one of these reasons waits for a provider."""
 
 
 def outcome_of_rejection(refused: Refused, when_ambiguous: WhenAmbiguous, *, waited: float = 0.0) -> Outcome:
@@ -49,6 +47,8 @@ def outcome_of_rejection(refused: Refused, when_ambiguous: WhenAmbiguous, *, wai
     provider = refused.provider
     detail = refused.detail
     is_rate_limit = refused.owner is ErrorOwner.THROTTLE and refused.provider_wide
+    is_for_recipient = refused.evidence is Evidence.RECIPIENT
+    retry = Retry(reason, detail, provider, after=refused.retry_after, is_for_recipient=is_for_recipient)
     match refused.owner:
         case ErrorOwner.RECIPIENT | ErrorOwner.CONTENT:
             return Failed(reason, detail, provider, refused.accepted_copies)
@@ -56,25 +56,18 @@ def outcome_of_rejection(refused: Refused, when_ambiguous: WhenAmbiguous, *, wai
             # The message is not the cause. A large broadcast causes more throttles than there are attempts.
             longer = min(waited * WAITED_SHARE, LONGEST_THROTTLED_SECONDS)
             after = max(refused.retry_after or THROTTLED_SECONDS, longer)
-            return Retry(reason, detail, provider, after=after, counted=False)
+            return replace(retry, after=after, counted=False)
         case ErrorOwner.CREDENTIAL:
             after = refused.retry_after or CREDENTIAL_SECONDS
             if refused.evidence is Evidence.UNCLEAR:  # no pause protects the provider from these retries
                 after = max(after, min(waited * WAITED_SHARE, LONGEST_CREDENTIAL_SECONDS))
             # This uses up no attempt, because an operator has to act. A problem with one recipient does use
             # one up, because it may never be solved.
-            counted = refused.evidence is Evidence.RECIPIENT and not refused.spares_attempt
-            return Retry(reason, detail, provider, after=after, counted=counted)
+            return replace(retry, after=after, counted=is_for_recipient and not refused.spares_attempt)
         case ErrorOwner.AMBIGUOUS if when_ambiguous in {WhenAmbiguous.WAIT, WhenAmbiguous.GIVE_UP}:
             return unknown_outcome(when_ambiguous, detail, provider)
         case ErrorOwner.THROTTLE | ErrorOwner.OUTAGE | ErrorOwner.AMBIGUOUS:
-            return Retry(reason, detail, provider, after=refused.retry_after)
-
-
-def waits_for_provider(retry: Retry) -> bool:
-    """Whether a provider causes this retry, and not a limit of its recipient, such as a full mailbox."""
-    is_for_recipient = retry.counted and retry.after is not None
-    return retry.reason in PROVIDER_FAILURES or (retry.reason in PROVIDER_LIMITS and not is_for_recipient)
+            return retry
 
 
 def as_parked_retry(held: Held) -> Retry:
