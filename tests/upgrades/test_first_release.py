@@ -106,7 +106,9 @@ async def test_credentials_of_the_first_release(gateway):
 
 
 async def test_users_of_the_first_release(gateway):
-    """Devices, preferences, erasures and suppressions are the same."""
+    """Devices, preferences, erasures and suppressions are the same, and the search finds words of names."""
+    found = await gateway.post("/v1/users/search", json={"text": "Lovelace, Ada"})
+    assert [one["id"] for one in found.json()["users"]] == [str(ADA)]
     user = await read(gateway, f"/v1/users/{ADA}")
     assert (user["external_id"], user["attributes"]) == ("ada", {"plan": "pro"})
     assert [one["provider"] for one in user["tokens"]] == ["fcm"]
