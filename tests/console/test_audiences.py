@@ -259,10 +259,7 @@ async def test_members_from_a_mail_program_and_deleting_their_list(page, check, 
 
 
 async def test_filters_of_newsletters_respect_their_readers(page, check, stack):
-    """A filter of one list takes its category. One of two lists spares those who have left theirs.
-
-    The link to unsubscribe in its email stops the next broadcast to both lists.
-    """
+    """A filter of one list takes its category. One of two spares those who left a list, or used its link."""
     tag = uuid4().hex[:8]
     tea, coffee = f"tea-{tag}", f"coffee-{tag}"
     for name in (tea, coffee):

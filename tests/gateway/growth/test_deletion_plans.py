@@ -27,8 +27,7 @@ async def test_oldest_work_counts_and_the_history_is_not_read(database):
         await database.execute(statement, ROWS, timeout=60)
     await database.execute("analyze notifications, schedules", timeout=60)
     for table, status in (("notifications", "sent"), ("schedules", "ended")):
-        finish = f"update {table} set status = $1 where id > lpad($2::integer::text, 32, '0')::uuid"  # noqa: S608
-        await database.execute(finish, status, WAITING, timeout=60)
+        await database.execute(FINISH.format(table=table), status, WAITING, timeout=60)
     await statements_of(database)
     with pytest.raises(Conflict, match=r"the schedule 0[0-]+1, the scheduled notification 0[0-]+1\. "):
         await DeletionGuard(database, None, seconds=60).check_unused("sender", "oldest", CALLER)
@@ -48,6 +47,7 @@ async def test_work_that_cannot_be_read_in_time(database):
         await DeletionGuard(database, None, seconds=0.1).check_unused("template", "unused", CALLER)
 
 
+FINISH = "update {table} set status = $1 where id > lpad($2::integer::text, 32, '0')::uuid"
 HANGING_SCHEDULES = """
 alter table schedules rename to real_schedules;
 create view schedules as select * from real_schedules where (select pg_sleep(600)) is not null
