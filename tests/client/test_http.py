@@ -259,9 +259,10 @@ async def test_breaker_only_stops_the_sources_that_failed(http: ServiceHttp, rem
         assert (await in_traffic_class(TrafficClass(0, source), http.call("GET", "/things"))).status == 200
 
 
-async def test_bug_opens_no_breaker(http: ServiceHttp, remote: Remote) -> None:
-    """A service that cannot handle one input is not down."""
-    remote.replies(problem(500, "internal_error"))
+@pytest.mark.parametrize(("status", "code"), [(500, "internal_error"), (503, "busy")])
+async def test_some_errors_open_no_breaker(http: ServiceHttp, remote: Remote, status: int, code: str) -> None:
+    """A service that cannot handle one input, or has no room for a large one, still takes a login code."""
+    remote.replies(problem(status, code))
     await fail(http, 7)
     assert len(remote.asked) == 7
 

@@ -11,9 +11,11 @@ import subprocess
 import sys
 from collections.abc import AsyncIterator
 from importlib import import_module
+from pathlib import Path
 
 import psutil
 import pytest
+from msgspec.structs import replace
 
 from tidings.kit.subprocesses.errors import CallFailed
 from tidings.kit.subprocesses.limits import Cause, LimitExceeded, ProcessLimits
@@ -131,6 +133,14 @@ async def test_killed_idle_fork_shifts_no_response(pool: ProcessPool):
     fork.kill()
     await asyncio.to_thread(fork.wait)
     assert [await pool.run(str, number) for number in range(3)] == ["0", "1", "2"]
+
+
+async def test_only_expendable_calls_are_killed_first(pool: ProcessPool):
+    """A killed call counts as too large. For a template, that would fail an innocent notification."""
+    score = Path("/proc/self/oom_score_adj")
+    assert await pool.run(Path.read_text, score) == await asyncio.to_thread(score.read_text)
+    async with open_pool(replace(LIMITS, expendable=True), preload=[]) as expendable:
+        assert int(await expendable.run(Path.read_text, score)) == 1000
 
 
 SERVICE = """

@@ -65,10 +65,10 @@ class RemoteUnavailable(ConnectionError):
 
     @property
     def is_outage(self) -> bool:
-        """False if the service works, but this caller sends too much, or this request has met a bug."""
+        """False if the service works, but has no room for this request or caller, or has met a bug."""
         if self.problem is None:
             return True
-        return self.problem.status >= HTTPStatus.INTERNAL_SERVER_ERROR and self.problem.code != BUG
+        return self.problem.status >= HTTPStatus.INTERNAL_SERVER_ERROR and self.problem.code not in {BUG, "busy"}
 
 
 class Backlogged(RemoteUnavailable):

@@ -17,6 +17,8 @@ MAX_SENDING_BYTES = 48 * MIB
 """An email is in memory about four times while it is sent."""
 WAIT_SECONDS = 120.0
 """Many programs never repeat an email. They should wait three minutes (RFC 5321, section 4.5.3.2.5)."""
+PAUSE_SECONDS = 60.0
+"""The time for the next 64 KiB of an email that has a turn. A sender that has vanished must not keep it."""
 _ARRIVING = Demand(MAX_SENDING_BYTES, peak=MAX_SENDING_BYTES + SEND_BYTES)
 """The size of an email is unknown until its end. In a shared process, the gateway takes a turn for it too."""
 _ENDS = b"\r\n.\r\n"
@@ -80,14 +82,18 @@ class Reservation:
         self.size = 0
         self.refusal: Rejected | None = None
 
+    @property
+    def needs_turn(self) -> bool:
+        return self.refusal is None and self.size > LARGE_BYTES
+
     async def admit(self, size: int) -> bool:
         """Whether the next piece can be kept. If not, the email will be rejected."""
         if self.refusal is None and self.size + size > self._memory.max_each:
             limit = f"{self._memory.max_each // 1024**2} MiB"
             text = f"The email is too large. The limit is {limit}. Link to large files instead"
-            self.refusal = Rejected(552, "5.3.4", text)
+            self.refuse(Rejected(552, "5.3.4", text))
         elif self.refusal is None and not self._memory.take(size):
-            self.refusal = _no_memory_error()
+            self.refuse(_no_memory_error())
         elif self.refusal is None:
             self.size += size
         await self._take_turn(_ARRIVING.share_of(self.size), _ARRIVING)
@@ -98,29 +104,35 @@ class Reservation:
         own = min(4 * self.size, MAX_SENDING_BYTES)
         await self._take_turn(own, Demand(own, peak=own + SEND_BYTES))
 
+    def refuse(self, refusal: Rejected) -> None:
+        """Reject the email at its end, and give its turn back now."""
+        self.refusal = refusal
+        self._memory.turns.release(self)
+
     async def _take_turn(self, size: int, demand: Demand) -> None:
         try:
-            if self.refusal is None and self.size > LARGE_BYTES:
+            if self.needs_turn:
                 await self._memory.turns.take(self, size, demand, WAIT_SECONDS)
         except Unavailable:
-            self.refusal = _no_memory_error()
-        if self.refusal is not None:
-            self._memory.turns.release(self)
+            self.refuse(_no_memory_error())
 
 
 class EmailReader:
     """Reads one email after DATA."""
 
-    def __init__(self, reader: asyncio.StreamReader, reservation: Reservation) -> None:
+    def __init__(
+        self, reader: asyncio.StreamReader, reservation: Reservation, pause_seconds: float = PAUSE_SECONDS
+    ) -> None:
         self._reader = reader
         self._reservation = reservation
+        self._pause_seconds = pause_seconds
         self._pieces: list[bytes] = []
 
     async def read(self) -> bytes:
         """The email, without the dots that SMTP adds to lines. It is read to its end even if it is rejected.
 
         Raises:
-            Rejected: the email is too large, or there is no memory for it.
+            Rejected: the email is too large or too slow, or there is no memory for it.
         """
         await self._read_pieces()
         await self._reservation.complete()
@@ -136,7 +148,14 @@ class EmailReader:
         start = 2
         while True:
             try:
-                piece = await self._reader.readuntil(_ENDS)
+                async with asyncio.timeout(self._pause_seconds if self._reservation.needs_turn else None):
+                    piece = await self._reader.readuntil(_ENDS)
+            except TimeoutError:
+                if self._reader.exception():  # the connection has timed out, and each read would say so again
+                    raise
+                self._reservation.refuse(Rejected(451, "4.4.2", "The email has arrived too slowly"))
+                self._pieces.clear()
+                continue
             except asyncio.LimitOverrunError as error:
                 await self._buffer_piece((await self._reader.readexactly(error.consumed))[start:])
                 start = 0

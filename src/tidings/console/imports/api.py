@@ -36,7 +36,7 @@ from tidings.contracts.base import slug_of
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import ImportColumn, ImportCounts, ImportFault, ImportMeaning, ImportOutline
 from tidings.contracts.users.imports import ADD_CATEGORY, ImportProblem
-from tidings.kit.concurrency.turns import WORKBOOK_BYTES, Demand
+from tidings.kit.concurrency.turns import Demand, estimate_reading
 from tidings.kit.errors import ContentTooLarge
 from tidings.kit.formats.spreadsheets import table_text
 from tidings.kit.http.routes import Routes
@@ -74,7 +74,7 @@ async def ask_for_file(
 
 def _estimate_memory(_scope: HTTPScope, size: int) -> Demand:
     """The console keeps the file while the user service imports it. A workbook needs the most."""
-    return Demand(size, peak=2 * min(size, _MAX_WORKBOOK_FORM) + WORKBOOK_BYTES)
+    return Demand(size, peak=2 * min(size, _MAX_WORKBOOK_FORM) + estimate_reading(size))
 
 
 @routes.post(request_max_body_size=(MAX_MIB + 1) * 1024**2, opt={TAKES_TURNS: _estimate_memory})
@@ -163,8 +163,11 @@ class _ImportPage:
                         yield self._render_progress(step)
         except RemoteProblem as error:
             yield self._render_rejection(error)
-        except RemoteUnavailable:
-            yield self._render_import_page(faults=[[INTERRUPTED if self._storing else TOO_SLOW]])
+        except RemoteUnavailable as error:
+            fault = INTERRUPTED if self._storing else TOO_SLOW
+            if error.problem and error.problem.code == "busy":
+                fault = error.problem.detail
+            yield self._render_import_page(faults=[[fault]])
 
     async def _inspect_upload(self) -> None:
         upload = self._upload

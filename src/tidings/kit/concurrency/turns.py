@@ -84,6 +84,11 @@ class Turns:
         return not others or sum(others.values()) + demand.peak <= MAX_BYTES
 
 
+def estimate_reading(size: int) -> int:
+    """The bytes for reading a workbook, from the size of its file. No other import needs more."""
+    return min(32 * size, WORKBOOK_BYTES)
+
+
 def open_turns() -> AbstractAsyncContextManager[Turns]:
     """The turns that all services of this process share."""
     return shared(Turns, lambda: nullcontext(Turns()))

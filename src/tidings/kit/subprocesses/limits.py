@@ -27,10 +27,14 @@ class LimitExceeded(Exception):
 
 
 class ProcessLimits(msgspec.Struct, frozen=True, kw_only=True):
-    """Limits for each call: seconds of CPU time, and bytes of memory in addition to those at the start."""
+    """Limits for each call: seconds of CPU time, and bytes of memory in addition to those at the start.
+
+    If the container's memory is full, the kernel ends an `expendable` call before any other process.
+    """
 
     seconds: float
     memory: int
+    expendable: bool = False
 
 
 def cause_of(number: int) -> Cause:

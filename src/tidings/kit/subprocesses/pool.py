@@ -10,6 +10,8 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from typing import Any
 
+import msgspec
+
 from tidings.kit.subprocesses.limits import HEAD, ProcessLimits
 
 _PASSED_VARIABLES = re.compile(r"PYTHON[A-Z]+|HOME|PATH|LD_LIBRARY_PATH|LANG|LANGUAGE|LC_[A-Z]+|TZ|TZDIR")
@@ -78,8 +80,7 @@ class ProcessPool:
             sys.executable,
             "-m",
             "tidings.kit.subprocesses.worker",
-            str(self._limits.seconds),
-            str(self._limits.memory),
+            msgspec.json.encode(self._limits),
             *self._preload,
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,

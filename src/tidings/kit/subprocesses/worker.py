@@ -15,6 +15,8 @@ from importlib import import_module
 from pathlib import Path
 from typing import BinaryIO, NoReturn
 
+import msgspec
+
 from tidings.kit.heap import keep_large_blocks_apart
 from tidings.kit.imports import importing_at_start
 from tidings.kit.subprocesses.errors import pickled_failure
@@ -34,8 +36,8 @@ IDLE_FACTOR = 20
 
 def main() -> None:
     """Process calls from standard input until it ends."""
-    seconds, memory, *modules = sys.argv[1:]
-    limits = ProcessLimits(seconds=float(seconds), memory=int(memory))
+    encoded_limits, *modules = sys.argv[1:]
+    limits = msgspec.json.decode(encoded_limits, type=ProcessLimits)
     _close_inherited_files()
     responses = os.fdopen(os.dup(1), "wb")
     os.dup2(STDERR, 1)  # for the output of libraries
@@ -67,9 +69,9 @@ def _close_inherited_files() -> None:
 
 
 def _serve_calls(limits: ProcessLimits, responses: BinaryIO, is_in_call: mmap.mmap) -> NoReturn:
-    # If the container's memory is full, the kernel should end this call instead of the service.
-    with suppress(OSError):
-        Path("/proc/self/oom_score_adj").write_text("1000", encoding="ascii")
+    if limits.expendable:
+        with suppress(OSError):
+            Path("/proc/self/oom_score_adj").write_text("1000", encoding="ascii")
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     os.dup2(os.open(os.devnull, os.O_WRONLY), STDERR)  # the response already says how a call ended
     _, longest = resource.getrlimit(resource.RLIMIT_STACK)

@@ -15,7 +15,7 @@ from tidings.contracts.base import is_slug
 from tidings.contracts.readings import DateOrder, DecimalMark, EmptyCells
 from tidings.contracts.users import ImportFault, ImportMeaning, ImportOutline, SuppressionReason
 from tidings.contracts.users.imports import AS_CATEGORY
-from tidings.kit.concurrency.turns import WORKBOOK_BYTES, Demand
+from tidings.kit.concurrency.turns import Demand, estimate_reading
 from tidings.kit.errors import UnsupportedMediaType, invalid_field
 from tidings.kit.formats.phone_numbers import unknown_country
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
@@ -155,7 +155,7 @@ def _estimate_memory(scope: HTTPScope, size: int) -> Demand:
     media_type, _ = Request(scope).content_type
     if media_type == XLSX:
         own = min(size, MAX_PACKED)
-        return Demand(own, peak=own + WORKBOOK_BYTES, lasting=True)
+        return Demand(own, peak=own + estimate_reading(own), lasting=True)
     own = min(8 * size if media_type == JSON else size, MAX_BYTES)  # a JSON list is parsed at once
     return Demand(own, peak=own, lasting=True)
 

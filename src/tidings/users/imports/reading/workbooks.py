@@ -14,7 +14,7 @@ import msgspec
 lazy from python_calamine import CalamineError, CalamineWorkbook, CellError, SheetVisibleEnum
 
 from tidings.contracts.users.imports import Adjustment, ImportFault
-from tidings.kit.concurrency.turns import WORKBOOK_BYTES, Demand, Turns, open_turns
+from tidings.kit.concurrency.turns import WORKBOOK_BYTES, Demand, Turns, estimate_reading, open_turns
 from tidings.kit.errors import suggest
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
 from tidings.kit.subprocesses.pool import ProcessPool, open_pool
@@ -26,12 +26,10 @@ from tidings.users.imports.reading.sheets import Sheet
 
 MAX_PACKED = 16 * 1024 * 1024
 MAX_UNPACKED = 128 * 1024 * 1024
-LIMITS = ProcessLimits(seconds=8, memory=WORKBOOK_BYTES)
+LIMITS = ProcessLimits(seconds=8, memory=WORKBOOK_BYTES, expendable=True)
 """The gateway waits ten seconds for the columns of a sheet."""
 
 _ROWS = msgspec.json.Decoder(Cells)
-_GROWTH = 32
-"""A sheet takes about so many times the size of its file while it is read."""
 _EXACT = 10**15
 """Spreadsheets round numbers with more digits."""
 _TOO_MANY_CELLS = "The sheet is too large, or has cells far outside its table. Split it, or save it as CSV"
@@ -98,7 +96,7 @@ class Workbooks:
             UnreadableImport: it is not a workbook, or it is not clear which sheet or which rows to read.
             Unavailable: other large requests leave no memory.
         """
-        size = min(_GROWTH * file.seek(0, SEEK_END), WORKBOOK_BYTES)
+        size = estimate_reading(file.seek(0, SEEK_END))
         file.seek(0)
         await self._turns.take(file, size, Demand(size, peak=size))
         try:
