@@ -68,7 +68,10 @@ class RemoteUnavailable(ConnectionError):
         """False if the service works, but has no room for this request or caller, or has met a bug."""
         if self.problem is None:
             return True
-        return self.problem.status >= HTTPStatus.INTERNAL_SERVER_ERROR and self.problem.code not in {BUG, "busy"}
+        return self.problem.status >= HTTPStatus.INTERNAL_SERVER_ERROR and self.problem.code not in {
+            BUG,
+            "busy",
+        }
 
 
 class Backlogged(RemoteUnavailable):

@@ -84,7 +84,8 @@ class Reservation:
 
     @property
     def needs_turn(self) -> bool:
-        return self.refusal is None and self.size > LARGE_BYTES
+        """Whether the email needs a turn while it arrives. Most wait only when their size is known."""
+        return self.refusal is None and self.size > MIB
 
     async def admit(self, size: int) -> bool:
         """Whether the next piece can be kept. If not, the email will be rejected."""
@@ -96,13 +97,15 @@ class Reservation:
             self.refuse(_no_memory_error())
         elif self.refusal is None:
             self.size += size
-        await self._take_turn(_ARRIVING.share_of(self.size), _ARRIVING)
+        if self.needs_turn:
+            await self._take_turn(_ARRIVING.share_of(self.size), _ARRIVING)
         return self.refusal is None
 
     async def complete(self) -> None:
-        """Wait for the memory to send the email."""
-        own = min(4 * self.size, MAX_SENDING_BYTES)
-        await self._take_turn(own, Demand(own, peak=own + SEND_BYTES))
+        """Wait for the memory to send the email. For the gateway, it is JSON of up to twice the size."""
+        if self.refusal is None and self.size > LARGE_BYTES:
+            own = min(4 * self.size, MAX_SENDING_BYTES)
+            await self._take_turn(own, Demand(own, peak=own + min(8 * self.size, SEND_BYTES)))
 
     def refuse(self, refusal: Rejected) -> None:
         """Reject the email at its end, and give its turn back now."""
@@ -111,8 +114,7 @@ class Reservation:
 
     async def _take_turn(self, size: int, demand: Demand) -> None:
         try:
-            if self.needs_turn:
-                await self._memory.turns.take(self, size, demand, WAIT_SECONDS)
+            await self._memory.turns.take(self, size, demand, WAIT_SECONDS)
         except Unavailable:
             self.refuse(_no_memory_error())
 

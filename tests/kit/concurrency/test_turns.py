@@ -50,6 +50,20 @@ async def test_lasting_holders_leave_room():
     await second
 
 
+async def test_import_lets_arriving_emails_finish():
+    """An import would fit beside parts of emails, but they could not finish for minutes. So it waits."""
+    turns = Turns()
+    email = Demand(HALF, peak=MAX_BYTES - MAX_LASTING_BYTES)
+    for holder in ("first", "second"):
+        await turns.take(holder, HALF // 4, email)
+    size = MAX_LASTING_BYTES
+    importing = await start_taking(turns, "import", size, Demand(size, peak=size, lasting=True))
+    assert not importing.done()
+    assert (await start_taking(turns, "first", HALF, email)).done()
+    turns.release("first")
+    await importing
+
+
 async def test_wait_ends_with_busy():
     """A holder that gets no turn in time is told to retry, and holds nothing."""
     turns = Turns()

@@ -54,8 +54,8 @@ async def test_large_body_has_more_time(service: httpx.AsyncClient) -> None:
 
 
 async def test_body_with_a_turn_cannot_save_up_time(service: httpx.AsyncClient) -> None:
-    """A large body whose sender has vanished gets a 408, although its bytes are worth 25 minutes."""
-    size = 1536 * 1024
+    """A body of less than 1 MiB has a turn too. Its 408 comes, although its bytes are worth 16 minutes."""
+    size = 1000 * 1024
     head = HEAD.replace(b"/take", b"/take-turn") % (size + 1)
     assert problem_in(await heard(service.base_url, at_once=head + bytes(size)))["code"] == "too_slow"
 

@@ -164,10 +164,7 @@ class _ImportPage:
         except RemoteProblem as error:
             yield self._render_rejection(error)
         except RemoteUnavailable as error:
-            fault = INTERRUPTED if self._storing else TOO_SLOW
-            if error.problem and error.problem.code == "busy":
-                fault = error.problem.detail
-            yield self._render_import_page(faults=[[fault]])
+            yield self._render_import_page(faults=[[self._describe_failure(error)]])
 
     async def _inspect_upload(self) -> None:
         upload = self._upload
@@ -231,6 +228,11 @@ class _ImportPage:
         return self._context.render(
             "imports/progress.html", counts=counts, total=total, storing=self._storing
         )
+
+    def _describe_failure(self, error: RemoteUnavailable) -> str:
+        if error.problem and error.problem.code == "busy":
+            return error.problem.detail
+        return INTERRUPTED if self._storing else TOO_SLOW
 
     def _render_rejection(self, error: RemoteProblem) -> Response[str]:
         if error.code != "unreadable_import" or not error.errors:

@@ -11,8 +11,8 @@ MIB: Final = 1024 * 1024
 MAX_BYTES: Final = 192 * MIB
 MAX_LASTING_BYTES: Final = 72 * MIB
 """Enough for the largest import. It leaves room for the largest email over SMTP."""
-LARGE_BYTES: Final = MIB
-"""Smaller bodies take no turn."""
+LARGE_BYTES: Final = 256 * 1024
+"""Smaller bodies take no turn. Hundreds of them fit beside the large ones."""
 SEND_BYTES: Final = 72 * MIB
 """The memory for accepting the largest request to notify."""
 WORKBOOK_BYTES: Final = 144 * MIB
@@ -45,7 +45,7 @@ class Turns:
 
     def __init__(self) -> None:
         self._sizes: dict[object, int] = {}
-        self._lasting: set[object] = set()
+        self._demands: dict[object, Demand] = {}
         self._released = asyncio.Event()
 
     async def take(self, holder: object, size: int, demand: Demand, seconds: float = WAIT_SECONDS) -> None:
@@ -62,26 +62,37 @@ class Turns:
             detail = "Too many large requests or imports are running. Send this one again"
             raise Unavailable(detail, code="busy", retry_after=5) from None
         self._sizes[holder] = size
-        if demand.lasting:
-            self._lasting.add(holder)
+        self._demands[holder] = demand
 
     def lower(self, holder: object, size: int) -> None:
         """Keep only so many bytes of a turn."""
         self.release(holder)
         self._sizes[holder] = size
+        self._demands[holder] = Demand(size, peak=size)
 
     def release(self, holder: object) -> None:
         if self._sizes.pop(holder, None) is not None:
-            self._lasting.discard(holder)
+            del self._demands[holder]
             self._released.set()
             self._released.clear()
 
     def _has_room(self, holder: object, demand: Demand) -> bool:
-        others = {one: size for one, size in self._sizes.items() if one is not holder}
-        lasting = sum(size for one, size in others.items() if one in self._lasting)
-        if demand.lasting and lasting + demand.own > MAX_LASTING_BYTES:
+        others = sum(self._sizes.values()) - self._sizes.get(holder, 0)
+        if others and others + demand.peak > MAX_BYTES:
             return False
-        return not others or sum(others.values()) + demand.peak <= MAX_BYTES
+        return not demand.lasting or self._has_lasting_room(holder, demand.own)
+
+    def _has_lasting_room(self, holder: object, size: int) -> bool:
+        """Whether the sends and emails that are arriving could finish while `holder` keeps so many bytes."""
+        others = [(self._sizes[one], demand) for one, demand in self._demands.items() if one is not holder]
+        lasting = size + sum(held for held, demand in others if demand.lasting)
+        arriving = [
+            (held, demand.peak - held)
+            for held, demand in others
+            if held < demand.own and not demand.lasting and demand.peak <= MAX_BYTES - MAX_LASTING_BYTES
+        ]
+        needed = sum(held for held, _ in arriving) + max((rest for _, rest in arriving), default=0)
+        return lasting <= min(MAX_LASTING_BYTES, MAX_BYTES - needed)
 
 
 def estimate_reading(size: int) -> int:

@@ -14,7 +14,7 @@ from litestar.enums import ScopeType
 from litestar.types import ASGIApp, HTTPScope, Message, Receive, ReceiveMessage, Scope, Send
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
-from tidings.kit.concurrency.turns import LARGE_BYTES, Demand, Turns
+from tidings.kit.concurrency.turns import LARGE_BYTES, MIB, Demand, Turns
 from tidings.kit.errors import TooSlow, Unavailable
 from tidings.kit.heap import return_free_memory
 from tidings.kit.http.body_budget import BodyBudget
@@ -25,6 +25,9 @@ BYTES_PER_SECOND = 1024
 
 TAKES_TURNS = "takes_turns"
 """The option of a route whose large bodies take turns. Its value is a `MemoryRule`."""
+
+RETURN_AFTER_BYTES = 8 * MIB
+"""Free memory is returned after so many bytes of large bodies, because that stops the event loop."""
 
 _SLOW_HEAD = raw_error_response(TooSlow("The request did not arrive in time"))
 
@@ -44,6 +47,19 @@ def limit_bodies(app: ASGIApp, seconds: float, turns: Turns) -> ASGIApp:
     Otherwise the connection would be reset, and a client that is still sending would lose the response.
     """
     budget = BodyBudget()
+    unreturned = 0
+
+    def clean_up(body: _TimedBodyReader) -> None:
+        nonlocal unreturned
+        budget.release(body)
+        turns.release(body)
+        unreturned += body.size if body.has_turn else 0
+        if unreturned >= RETURN_AFTER_BYTES:
+            unreturned = 0
+            get_running_loop().call_soon(return_free_memory)
+        elif body.size >= MIB:
+            # The traceback of a failed request keeps its body in memory until the garbage collector runs.
+            get_running_loop().call_soon(gc.collect, 1)
 
     async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != ScopeType.HTTP:
@@ -63,14 +79,8 @@ def limit_bodies(app: ASGIApp, seconds: float, turns: Turns) -> ASGIApp:
         try:
             await app(scope, body.receive, send_without_closing)
         finally:
-            budget.release(body)
-            turns.release(body)
             scope["state"].clear()  # it contains the body, and the connection keeps its last scope
-            if body.has_turn:
-                get_running_loop().call_soon(return_free_memory)
-            elif body.size >= LARGE_BYTES:
-                # The traceback of a failed request keeps its body in memory until the garbage collector runs.
-                get_running_loop().call_soon(gc.collect, 1)
+            clean_up(body)
         if must_drain:
             await body.discard(seconds)
             await send({"type": "http.response.body", "body": b"", "more_body": False})
@@ -105,7 +115,7 @@ class _TimedBodyReader:
         if message["type"] == "http.request":
             if self._scope.get("user") is None:
                 self._budget.charge(self, len(message["body"]))
-            elif self.size > LARGE_BYTES and (rule := self._scope["route_handler"].opt.get(TAKES_TURNS)):
+            elif rule := self._scope["route_handler"].opt.get(TAKES_TURNS):
                 await self._take_turn(rule)
             self._raise_if_refused()
         elif not self.has_response:  # a streamed response waits for this message, to stop
@@ -126,9 +136,11 @@ class _TimedBodyReader:
                     pass
 
     async def _take_turn(self, rule: MemoryRule) -> None:
-        """Wait for the memory of what has arrived. Meanwhile, the connection is not read."""
-        announced = dict(self._scope["headers"]).get(b"content-length", sys.maxsize)
-        demand = rule(self._scope, self.size if self.is_complete else int(announced))
+        """If the body is large, wait for the memory of what has arrived, and read no more meanwhile."""
+        announced = int(dict(self._scope["headers"]).get(b"content-length", 0))
+        if max(self.size, announced) <= LARGE_BYTES:
+            return
+        demand = rule(self._scope, self.size if self.is_complete else announced or sys.maxsize)
         size = demand.own if self.is_complete else demand.share_of(self.size)
         await self._turns.take(self, size, demand)
         self.has_turn = True
