@@ -157,6 +157,20 @@ async def test_mutes_of_ids_have_names(site: Site) -> None:
     await page.get_by_text(f"Topic muted …{unknown[-4:]}").wait_for()
 
 
+async def test_unmuting_does_not_wait_for_names(site: Site) -> None:
+    """The change is saved although the request for the name of the mute has no response."""
+    site.preferences = True
+    page = await in_workspace(site)
+    await site.context.route(re.compile(r"/v1/inbox\?topic=.*&limit=1$"), lambda _: None)
+    await page.evaluate(f"() => {ELEMENT}.inbox.changeMutes({{ add: [{{ topic: 'workspace:4/issue:1' }}] }})")
+    await opened(page)
+    # Without its time limit, a request stays open as long as the page.
+    await page.evaluate("() => { AbortSignal.timeout = () => new AbortController().signal }")
+    await page.get_by_role("button", name="Preferences").click()
+    await page.get_by_role("button", name="Unmute").click()
+    await mutes_become(site)
+
+
 async def test_muted_prefix(site: Site) -> None:
     """A muted prefix shows on its messages and switches, until the person removes it in the preferences."""
     site.preferences, prefix, issue = True, {"topic": "workspace:4/"}, {"topic": "workspace:4/issue:1"}

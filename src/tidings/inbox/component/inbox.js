@@ -204,7 +204,11 @@ export class Inbox {
 
   /** The newest item about a topic, whatever the list shows; null if there is none outside the archive. */
   async newestAbout(topic) {
-    return (await this.#ask(`?${new URLSearchParams({ topic, limit: 1 })}`)).items[0] ?? null;
+    // Not through `#ask`, where changes would wait for it.
+    const connection = this.#connection;
+    if (!connection.person) await connection.check();
+    const page = await connection.send(`?${new URLSearchParams({ topic, limit: 1 })}`, { about: connection.person });
+    return (await page.json()).items[0] ?? null;
   }
 
   /** Add and remove mutes: `{ add: [{ topic }], remove: [] }`. */
