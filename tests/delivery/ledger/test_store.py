@@ -235,6 +235,20 @@ async def test_resting_worker_restores_entries(
         await eventually(is_restored)
 
 
+async def test_restart_is_noticed_as_a_rest_begins(lasting_valkey: ValkeyNode) -> None:
+    """If the call that releases a lease fails, the worker suspects a loss, although its counter is intact."""
+    async with open_redis(lasting_valkey.url) as redis:
+        ledger = Ledger(redis)
+        await ledger.renew_lease()
+        await ledger.record(uuid4(), "email", TAKEN)
+        stopped_at = now()
+        lasting_valkey.stop()
+        await ledger.renew_lease()
+        lasting_valkey.start()
+        await ledger.renew_lease()
+        assert ledger.losses.suspected_at > stopped_at
+
+
 async def test_ledger_is_unavailable_without_redis(on_own_valkey: Ledger, own_valkey: ValkeyNode) -> None:
     """While Redis is down, the ledger reports this quickly. Afterwards, it works again."""
     own_valkey.stop()

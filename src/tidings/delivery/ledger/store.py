@@ -103,6 +103,7 @@ class Ledger:
         self._announced_at = -inf
         self._is_announced = False
         self._rests_until = -inf
+        """Until then, a worker without claims need not extend the expiry of its counter."""
         self._needs_restore = False
         self.losses = LedgerLossDetector(redis, self._owner)
         self.waited_at = -inf
@@ -285,18 +286,16 @@ class Ledger:
         # In a cluster, a claim can succeed although the lease's node fails, so the lease must stay short.
         if steps or self._local.sending or self._needs_restore or type(self._redis) is Cluster:
             return await self._script(steps)
-        if monotonic() > rests_until:
-            calls = await self._script.release_lease()
-            self._rests_until = monotonic() + COUNTER_SECONDS / 2
-            return [], calls
         try:
-            calls = await self._script.count_call()
+            if monotonic() > rests_until:
+                calls = await self._script.release_lease()
+                self._rests_until = monotonic() + COUNTER_SECONDS / 2
+            elif (calls := await self._script.count_call()) > self._call_count:
+                self._rests_until = rests_until  # otherwise the key may be new, and needs an expiry
         except UNREACHABLE:
-            self._needs_restore = (
-                True  # the counter outlasts a restart, after which others wait for this worker
-            )
+            # The counter outlasts a restart of Redis, after which other workers wait for this one.
+            self._needs_restore = True
             raise
-        self._rests_until = rests_until if calls > self._call_count else -inf
         return [], calls
 
     async def _restore_entries(self) -> None:
