@@ -75,9 +75,10 @@ def database_checks(
             return [*found, await _check_synchronous_commit(database)]
         return [*found, *_check_replicas(row)]
 
-    return DiagnosticCheck(tables, check_migrations), DiagnosticCheck(
-        server, check_server, quick=True, asks_server=True
-    )
+    return [
+        DiagnosticCheck(tables, check_migrations),
+        DiagnosticCheck(server, check_server, quick=True, asks_server=True),
+    ]
 
 
 def connection_limit_check(database: Database, url: str) -> DiagnosticCheck:

@@ -7,6 +7,8 @@ from typing import cast
 import msgspec
 from redis.asyncio import Redis
 
+from tidings.kit.redis.cluster import Cluster
+
 _FORGOTTEN_SECONDS = 3600.0
 _LIST_AGAIN_SECONDS = 600.0
 
@@ -32,8 +34,9 @@ class ReportExchange[R: msgspec.Struct]:
         body = msgspec.json.encode(report)
         seconds = seconds or self._seconds
         is_listed = 0 <= moment - self._listed_at.get(name, 0) < _LIST_AGAIN_SECONDS
-        # If the last report is gone, its name may be gone too.
-        if is_listed and await self._redis.set(key, body, ex=seconds, xx=True):
+        # A single server loses the name together with the report. A cluster may lose either.
+        can_skip_list = is_listed and type(self._redis) is not Cluster
+        if can_skip_list and await self._redis.set(key, body, ex=seconds, xx=True):
             return
         async with self._redis.pipeline(transaction=False) as pipe:
             pipe.set(key, body, ex=seconds)

@@ -1,5 +1,6 @@
 """Logs that a dependency is down, while the service waits for it."""
 
+from dataclasses import dataclass
 from time import monotonic
 
 import structlog
@@ -7,6 +8,16 @@ import structlog
 LOG_INTERVAL = 30.0
 
 log = structlog.get_logger(__name__)
+
+
+@dataclass(slots=True)
+class OutageCounter:
+    """How often this process has met an outage. If it rises, the process checks its servers sooner."""
+
+    count: int = 0
+
+
+OUTAGES = OutageCounter()
 
 
 class OutageLogger:
@@ -18,6 +29,7 @@ class OutageLogger:
 
     def log_failure(self, **fields: object) -> None:
         """Report another failed attempt."""
+        OUTAGES.count += 1
         if monotonic() >= self._next_log_at:
             self._next_log_at = monotonic() + LOG_INTERVAL
             log.warning(self._name, **fields)

@@ -3,6 +3,7 @@
 import structlog
 
 from tidings.kit.telemetry.logs import log_ids, set_log_ids
+from tidings.kit.telemetry.outage_logger import OUTAGES
 
 log = structlog.get_logger(__name__)
 
@@ -12,6 +13,7 @@ def log_outage(event: str, *, error: str, **fields: object) -> None:
 
     The same line then appears once in half a minute. So `fields` must not name a request or a message.
     """
+    OUTAGES.count += 1
     ids = log_ids()
     set_log_ids({})
     log.warning(event, **fields, error=error)
