@@ -16,6 +16,7 @@ lazy from python_calamine import CalamineError, CalamineWorkbook, CellError, She
 from tidings.contracts.users.imports import Adjustment, ImportFault
 from tidings.kit.concurrency.turns import WORKBOOK_BYTES, Demand, Turns, estimate_reading, open_turns
 from tidings.kit.errors import suggest
+from tidings.kit.heap import return_free_memory
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
 from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 from tidings.users.imports.advice import advise
@@ -100,6 +101,8 @@ class Workbooks:
         file.seek(0)
         await self._turns.take(file, size, Demand(size, peak=size))
         try:
+            if size > WORKBOOK_BYTES // 2:
+                return_free_memory()  # the reader is another process, and cannot use the holes of this one
             rows = await self._read(file.read(), sheet, report)
             self._turns.lower(file, len(rows))
             yield ListedGrid(lambda: map(_ROWS.decode, BytesIO(rows)))
