@@ -188,11 +188,13 @@ def asked_times(remote: Remote, times: int) -> bool:
 
 
 async def test_breaker_opens_after_five_failures(http: ServiceHttp, remote: Remote) -> None:
-    """After five failures in a row, calls fail immediately, without a request and without retries."""
+    """After five failures in a row, calls fail immediately with their cause, without a request or retries."""
     remote.replies(DOWN)
     await fail(http, 5)
-    with pytest.raises(RemoteUnavailable, match="are paused"):
+    with pytest.raises(RemoteUnavailable, match="are paused") as paused:
         await http.call("GET", "/things", attempts=5)
+    assert paused.value.cause is not None
+    assert paused.value.cause.code == "database_unavailable"
     assert len(remote.asked) == 5
 
 

@@ -62,7 +62,7 @@ PROVIDER_FAILURES = {
     ("push", "fcm"): [
         ProviderFailure(
             {"provider": "fcm", "status": 401},
-            "has rejected your credentials",
+            "has rejected your account or credentials",
             "UNAUTHENTICATED",
             is_paged=True,
         )

@@ -16,6 +16,7 @@ from playwright.async_api import expect
 from console.conftest import open_context, start_session
 from support.polling import eventually
 from support.timeouts import TIMEOUT
+from tidings.client.http import RemoteUnavailable
 from tidings.client.sdk import Tidings
 from tidings.console.layout.measures import is_alarming
 from tidings.console.layout.pages import Pages
@@ -36,6 +37,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.dead_letters import DeadLetterGroup, DeadLetterGroups
 from tidings.contracts.keys import NewApiKey
 from tidings.contracts.notifications import NewNotification
+from tidings.contracts.providers import ProviderStates
 from tidings.contracts.results import Reaction
 from tidings.contracts.statistics import Period
 from tidings.gateway.history.results.reactions import BITS
@@ -133,6 +135,29 @@ async def test_waiting_notifications_are_unknown_after_a_failed_request(stack):
         await eventually(lambda: findings.backlog(context))
         context.tidings = rejected
         await eventually(is_unknown)
+
+
+async def test_providers_page_drops_findings_that_cannot_be_renewed():
+    """While the doctor does not respond, its last findings blame no provider that may have recovered."""
+    found = [Subject(Area.PROVIDERS, "ses").error("It has been down", "Wait")]
+    diagnoses = [Diagnosis(severity=Severity.ERROR, checked_at=NOON, findings=found)]
+
+    async def read():
+        if not diagnoses:
+            raise RemoteUnavailable("The database is not responding")
+        return diagnoses.pop()
+
+    tidings = SimpleNamespace(diagnosis=SimpleNamespace(read=read))
+    context = SimpleNamespace(session=SimpleNamespace(id="ada"), tidings=tidings)
+    states = ProviderStates(checked_at=NOON, channels=[])
+    async with aclosing(Findings()) as findings:
+
+        async def blames(*names):
+            needs = await findings.about_providers(context, states)
+            return [one.provider for one in needs.each] == list(names)
+
+        await eventually(lambda: blames("ses"))
+        await eventually(blames)
 
 
 def test_overview_is_refreshed_while_checks_run():

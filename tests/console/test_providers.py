@@ -37,6 +37,9 @@ WELL = ProviderState(
     recent=RecentCalls(seconds=300, calls=100, failures=0),
 )
 IDLE = msgspec.structs.replace(WELL, name="spare", health=ProviderHealth.IDLE)
+REJECTING = msgspec.structs.replace(
+    WELL, name="gate", health=ProviderHealth.LAST_REJECTED, detail="the last 4 calls were rejected"
+)
 HEALTH = {
     Reason.CREDENTIAL_REFUSED: ProviderHealth.CREDENTIALS_REJECTED,
     Reason.PROVIDER_UNAVAILABLE: ProviderHealth.DOWN,
@@ -60,7 +63,7 @@ def resting(reason, name="relay", workers=("a", "b")):
         (
             [resting(Reason.CREDENTIAL_REFUSED)],
             (
-                f"The problem is on your side: relay has rejected your credentials since {WHEN}. "
+                f"The problem is on your side: relay has rejected your account or credentials since {WHEN}. "
                 "Emails wait, which does not count as a failed attempt."
             ),
         ),
@@ -85,10 +88,19 @@ def resting(reason, name="relay", workers=("a", "b")):
         (
             [resting(Reason.PROVIDER_UNAVAILABLE, "ses"), resting(Reason.CREDENTIAL_REFUSED, "it")],
             (
-                f"There are problems on both sides: it has rejected your credentials since {WHEN}; "
-                f"ses has been down since {WHEN}. Emails wait, which does not count as a failed attempt."
+                "There are problems on both sides: it has rejected your account or credentials "
+                f"since {WHEN}; ses has been down since {WHEN}. "
+                "Emails wait, which does not count as a failed attempt."
             ),
         ),
+        (
+            [resting(Reason.BUDGET_SPENT), resting(Reason.PROVIDER_UNAVAILABLE, "ses")],
+            (
+                f"The problem is at the provider: ses has been down since {WHEN}. Emails wait, which "
+                "does not count as a failed attempt. Also, relay has used up its budget."
+            ),
+        ),
+        ([REJECTING], "At gate, the last 4 calls were rejected."),
     ],
 )
 def test_who_has_to_fix_a_provider(providers, words):
@@ -101,8 +113,10 @@ def test_who_has_to_fix_a_provider(providers, words):
 def test_channel_service_is_down():
     """If the channel's service is down, that is the problem, whatever its providers report."""
     away = ChannelStates(channel=Channel.PUSH, workers=0, gap="The push service does not answer")
-    assert summarise_providers([away]).startswith(
-        "The problem is on your side: the push service does not answer"
+    email = ChannelStates(channel=Channel.EMAIL, workers=2, providers=[resting(Reason.BUDGET_SPENT)])
+    assert summarise_providers([email, away]) == (
+        "The problem is on your side: the push service does not answer, so the state of its providers is "
+        "unknown. Also, relay has used up its budget."
     )
 
 
@@ -176,7 +190,10 @@ async def test_failing_provider(stack, page, check):
         int(re.search(rf"{words}\s+(\d+)", text)[1])
         for words in (r"✓\sSent", r"✕\sBounced or failed", "Waiting now")
     )
+    assert int(re.search(r"(\d+) notifications in the last", text)[1]) >= sent + failed + due
     assert re.search(r"Sent\s+(\S+%)", text)[1] == percent(sent / (sent + failed + due))
+    if sent or failed:
+        assert re.search(r"or failed\s+(\S+%)", text)[1] == percent(failed / (sent + failed + due))
 
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
 

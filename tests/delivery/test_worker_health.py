@@ -55,7 +55,7 @@ async def test_health_warns_of_paused_provider(
         metrics = (await http.get("/metrics")).text
 
     assert (health["code"], health["status"], health["checks"]["smtp"]["status"]) == (200, "warn", "warn")
-    assert "its credentials do not work: 535 5.7.8 Wrong password" in health["checks"]["smtp"]["detail"]
+    assert "it denies access: 535 5.7.8 Wrong password" in health["checks"]["smtp"]["detail"]
     assert 'tidings_provider_credential_refused{channel="email",provider="smtp"} 1.0' in metrics
     assert 'tidings_provider_state{channel="email",provider="smtp",state="open"} 1.0' in metrics
     assert 'tidings_provider_state{channel="email",provider="smtp",state="closed"} 0.0' in metrics

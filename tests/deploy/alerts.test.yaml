@@ -311,7 +311,7 @@ tests:
         exp_alerts:
           - exp_labels: { channel: email, provider: relay, severity: page }
             exp_annotations:
-              summary: "relay rejects your credentials, a sender or many recipients (email)"
+              summary: "relay rejects your account, your credentials, a sender or many recipients (email)"
               description: "Nothing is sent through relay until you have corrected its key or account. If it only rejects a sender, this applies to the emails of this sender. If it rejects many recipients in a row, their notifications and those with the priority bulk wait."
               runbook_url: docs/runbooks.md#tidingscredentialrefused
   - name: a tenth of the emails bounces

@@ -457,7 +457,7 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.provider }} rejects your credentials, a sender or many recipients ({{ $labels.channel }})'
+          summary: '{{ $labels.provider }} rejects your account, your credentials, a sender or many recipients ({{ $labels.channel }})'
           description: >-
             Nothing is sent through {{ $labels.provider }} until you have corrected its key or account. If it only
             rejects a sender, this applies to the emails of this sender. If it rejects many recipients in a row,

@@ -53,14 +53,20 @@ class RemoteUnavailable(ConnectionError):
     """The service did not respond in time, or cannot handle requests now. A later attempt may succeed.
 
     `problem` is the service's error, if there was a response. `retry_after` is in seconds, if the service
-    asked for a delay.
+    asked for a delay. `cause` is that error too, or else the one after which calls were paused.
     """
 
     def __init__(
-        self, words: str, *, problem: Problem | None = None, retry_after: float | None = None
+        self,
+        words: str,
+        *,
+        problem: Problem | None = None,
+        retry_after: float | None = None,
+        cause: Problem | None = None,
     ) -> None:
         super().__init__(words)
         self.problem = problem
+        self.cause = problem or cause
         self.retry_after = retry_after
 
     @property
@@ -157,6 +163,7 @@ class ServiceHttp:
         self._slots = {is_long: FairSemaphore(at_once) for is_long in (False, True) if at_once}
         self._patience = patience
         self._checks_numbers = checks_numbers
+        self._last_outage: Problem | None = None
         self._breakers = {
             is_long: CallBreaker(failures=BREAKER_FAILURES, seconds=rest_seconds) for is_long in (False, True)
         }
@@ -305,11 +312,13 @@ class ServiceHttp:
     ) -> Answer:
         source = current_traffic_class.get().source
         if not breaker.admits(source):
-            raise RemoteUnavailable(f"{self._base_url} has failed repeatedly, so calls to it are paused")
+            words = f"{self._base_url} has failed repeatedly, so calls to it are paused"
+            raise RemoteUnavailable(words, cause=self._last_outage)
         try:
             answer = await request()
         except RemoteUnavailable as error:
             if error.is_outage:
+                self._last_outage = error.problem
                 breaker.failed(source)
             else:
                 breaker.succeeded()

@@ -26,6 +26,7 @@ class ProviderHealth(StrEnum):
     """What a provider's responses show, the worst first."""
 
     CREDENTIALS_REJECTED = "credentials_rejected"
+    """It rejects the credentials, or an account that is suspended or out of funds."""
     DOWN = "down"
     """It keeps failing, cannot be reached, or does not respond."""
     MESSAGES_REJECTED = "messages_rejected"
@@ -37,6 +38,8 @@ class ProviderHealth(StrEnum):
     BUDGET_SPENT = "budget_spent"
     FAILING = "failing"
     """Its last call has failed, or calls fail again and again."""
+    LAST_REJECTED = "last_rejected"
+    """It has rejected its last call in the last five minutes, but too few in a row to prove a problem."""
     HEALTHY = "healthy"
     """It has accepted a message in the last five minutes."""
     IDLE = "idle"
@@ -49,7 +52,7 @@ class ProviderHealth(StrEnum):
 
 
 _PROBLEMS: Final = {
-    ProviderHealth.CREDENTIALS_REJECTED: "has rejected your credentials since {}",
+    ProviderHealth.CREDENTIALS_REJECTED: "has rejected your account or credentials since {}",
     ProviderHealth.DOWN: "has been down since {}",
     ProviderHealth.MESSAGES_REJECTED: "has rejected every message since {}",
     ProviderHealth.SENDER_REJECTED: "has rejected a sender since {}",

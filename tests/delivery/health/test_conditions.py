@@ -54,7 +54,6 @@ async def calls(settings):
 
 async def test_only_a_recent_acceptance_proves_health(calls):
     """A provider is idle before its first accepted message, and five minutes after its last."""
-    calls.add(BOUNCE)
     assert calls.condition.health is ProviderHealth.IDLE
     calls.add(ACCEPTED)
     assert calls.condition.health is ProviderHealth.HEALTHY
@@ -85,25 +84,36 @@ async def test_problem_starts_with_its_first_rejection(calls, refused, health):
     assert calls.condition.health is ProviderHealth.HEALTHY
 
 
-@pytest.mark.parametrize("responses", [[OUTAGE] * MANY_REJECTED + [BOUNCE], [replace(BOUNCE, dead=True)] * 9])
-async def test_wrong_addresses_are_not_a_problem(calls, responses):
+@pytest.mark.parametrize(
+    ("responses", "health"),
+    [
+        ([OUTAGE] * MANY_REJECTED + [BOUNCE], ProviderHealth.LAST_REJECTED),
+        ([replace(BOUNCE, dead=True)] * 9, ProviderHealth.HEALTHY),
+    ],
+)
+async def test_wrong_addresses_are_not_a_problem(calls, responses, health):
     """Neither a bounce after an outage nor the old devices of a user mean that every message is rejected."""
     calls.add(ACCEPTED, *responses)
-    assert calls.condition.health is ProviderHealth.HEALTHY
+    assert calls.condition.health is health
 
 
 @pytest.mark.parametrize("refused", [BOUNCE, replace(BOUNCE, dead=True)])
 async def test_one_user_is_not_a_problem_in_a_quiet_installation(calls, refused):
     """A user may ask for many codes to a mistyped number, or have many old devices."""
     calls.add(*[refused] * 2 * MANY_REJECTED, user_id="ada")
-    assert (calls.condition.health, calls.log.last_refusal) == (ProviderHealth.IDLE, None)
+    assert (calls.condition.health, calls.log.last_refusal) == (ProviderHealth.LAST_REJECTED, None)
 
 
-async def test_one_spam_rejection_is_not_a_problem(calls):
-    """It is only shown as the last error."""
-    calls.add(ACCEPTED, Refused("smtp", ErrorOwner.CONTENT, "554 Spam for ada@example.com"))
-    assert calls.condition.health is ProviderHealth.HEALTHY
+@pytest.mark.parametrize(
+    ("count", "detail"), [(1, "the last call was rejected"), (4, "the last 4 calls were rejected")]
+)
+async def test_few_rejections_are_neither_a_problem_nor_healthy(calls, count, detail):
+    """They are shown as a fact for five minutes, and as the last error."""
+    calls.add(ACCEPTED, *[Refused("smtp", ErrorOwner.CONTENT, "554 Spam for ada@example.com")] * count)
+    assert (calls.condition.health, calls.condition.detail) == (ProviderHealth.LAST_REJECTED, detail)
     assert calls.log.last_refusal.detail == "554 Spam for a…@example.com"
+    calls.clock += RECENT_SECONDS
+    assert calls.condition.health is ProviderHealth.IDLE
 
 
 async def test_known_error_of_the_setup_is_a_problem_for_a_while(calls):

@@ -65,6 +65,7 @@ def test_merged_state_shows_worst_report():
     state = together(reported(), away, refuses)
     assert (state.workers, state.resting, state.reason) == (3, ["w1", "w2"], Reason.CREDENTIAL_REFUSED)
     assert "credentials" in state.remedy
+    assert "out of funds" in state.remedy
     assert (state.recent.calls, state.recent.failures, state.recent.share) == (3, 0, 1)
     well = together(reported(), reported())
     assert (well.state, well.reason, well.remedy, well.resting) == (BreakerState.CLOSED, None, None, [])
@@ -80,6 +81,15 @@ def test_message_of_another_worker_ends_old_failures(health, failed_ago, accepte
     failing = reported(health=health, detail="451", last_refusal=last)
     well = reported(health=ProviderHealth.HEALTHY, last_accepted_at=now() - timedelta(seconds=accepted_ago))
     assert together(failing, well).health is (ProviderHealth.HEALTHY if is_over else health)
+
+
+@pytest.mark.parametrize(("later", "health"), [(1, "healthy"), (-1, "last_rejected")])
+def test_last_call_of_all_workers_decides(later, health):
+    """A rejection is no alarm, and only shows until another worker has a message accepted."""
+    rejected = reported(health=ProviderHealth.LAST_REJECTED, detail="the last call was rejected")
+    well = reported(health=ProviderHealth.HEALTHY, last_accepted_at=AT + timedelta(seconds=later))
+    state = together(rejected, well)
+    assert (state.health, state.problem, state.is_urgent) == (health, "", False)
 
 
 def test_provider_address_without_login():

@@ -64,7 +64,8 @@ async function load(id, url, options = {}) {
     if (ending.signal.aborted || shown.some((one) => !document.getElementById(one))) return;
     if (page.querySelector("[data-fault]") || !ids.map((one) => swap(one, page)).every(Boolean)) {
       if (options.method === "POST") return showRejection(page, answer.status, options.form, id);
-      if (answer.status >= 500) return announce("The gateway is not responding. This part of the page was not updated.");
+      const cause = page.querySelector("[data-fault] h1")?.textContent ?? "The console is not responding.";
+      if (answer.status >= 500) return announce(`${cause} This part of the page was not updated.`);
       location.href = answer.url;
     }
     options.form?.querySelector(`.rejection[data-of="${id}"]`)?.remove();

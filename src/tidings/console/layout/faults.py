@@ -55,8 +55,8 @@ def show_fault(request: AnyRequest, error: Exception) -> Response[Any]:
     match error:
         case NotSignedIn():
             return _sign_in(request, pages)
-        case RemoteUnavailable(problem=problem):
-            heading = AWAY.get(problem.code if problem else "", "The gateway is not responding.")
+        case RemoteUnavailable(cause=cause):
+            heading = AWAY.get(cause.code if cause else "", "The gateway is not responding.")
             return _render_error_page(
                 request, pages, 503, heading, "This page tries again automatically every few seconds."
             )

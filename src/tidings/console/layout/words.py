@@ -147,7 +147,7 @@ _REASONS: Final[Mapping[str, str]] = {
     Reason.CONTENT_REFUSED: "content rejected by the provider",
     Reason.COUNTRY_LIMIT: "daily limit for other countries reached",
     Reason.COUNTRY_NOT_ALLOWED: "no text messages to this country",
-    Reason.CREDENTIAL_REFUSED: "credentials or sender rejected",
+    Reason.CREDENTIAL_REFUSED: "account, credentials or sender rejected",
     Reason.DELIVERY_LIMIT: "workers crashed while sending it",
     Reason.HANDLER_FAILED: "internal error",
     Reason.NO_PUSH_PROVIDER: "no provider for this device",

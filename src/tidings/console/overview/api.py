@@ -15,11 +15,12 @@ from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.words import indented
 from tidings.console.overview.chart import Bar, draw, failed_share
 from tidings.console.overview.findings import Findings
-from tidings.console.overview.outcomes import OUTCOMES, compared
+from tidings.console.overview.outcomes import DELAYED, OUTCOMES, QUEUED, compared
 from tidings.console.overview.spans import CHOICES, ChartSpan, day_name, span_of
 from tidings.console.settings import ConsoleSettings
 from tidings.contracts.codes import Channel
 from tidings.contracts.results import ResultSplit
+from tidings.contracts.statistics import Backlog
 from tidings.kit.formats.datetimes import format_time
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
@@ -52,8 +53,9 @@ async def overview(
             "overview/welcome.html", needs=needs, request=await _build_sample_request(context, console)
         )
     chart = draw(counted.periods, choice, context.zone)
-    total = sum(bar.total for bar in chart.bars)
     sums = [sum(bar.counts[place] for bar in chart.bars) for place in range(len(OUTCOMES))]
+    queued = _count_queued(backlog, span, delayed=sums[OUTCOMES.index(DELAYED)]) if backlog else 0
+    total = sum(sums) + queued
     alarming = is_alarming(sums[-1], failed_share(sums))
     waiting = waiting_in(backlog) if backlog else None
     due = sums[0] + sums[-1] + (waiting.count if waiting else 0)
@@ -65,7 +67,7 @@ async def overview(
         total=total,
         all=_build_list_url(context, span),
         comparison=compared(total, sum(bar.earlier for bar in chart.bars) if before else 0, choice.before),
-        failed=failed_share(sums),
+        failed=sums[-1] / due if due else 0.0,
         alarming=alarming,
         calm=not (alarming or any(is_alarming(bar.counts[-1], bar.failed) for bar in chart.bars)),
         asked=any(sums[place] for place, one in enumerate(OUTCOMES) if one.tone in {"good", "bad"}),
@@ -82,6 +84,11 @@ async def overview(
             }
             for place, outcome in enumerate(OUTCOMES)
         ],
+        queued={
+            "of": QUEUED,
+            "count": queued,
+            "link": _build_list_url(context, span, status=",".join(QUEUED.statuses)),
+        },
         templates=[
             {
                 "id": one.name,
@@ -92,6 +99,12 @@ async def overview(
         ],
         needs=needs,
     )
+
+
+def _count_queued(backlog: Backlog, span: ChartSpan, *, delayed: int) -> int:
+    """The waiting notifications beyond the `delayed` ones, on channels where none is older than the span."""
+    recent = [one for one in backlog.channels if one.oldest_due_at and one.oldest_due_at >= span.since]
+    return max(0, sum(one.waiting for one in recent) - delayed)
 
 
 async def _earlier_than(context: RequestContext, at: datetime) -> bool:

@@ -95,6 +95,11 @@ class _CachedFindings:
     def is_older_than(self, seconds: float) -> bool:
         return monotonic() >= self.fetched_at + seconds
 
+    @property
+    def current(self) -> list[Any]:
+        """What was found, unless it is too old to describe the present."""
+        return [] if self.lacking or self.is_older_than(GOOD_SECONDS) else self.found or []
+
 
 @dataclass(frozen=True, slots=True)
 class AttentionList:
@@ -129,7 +134,7 @@ class Findings:
     async def about_providers(self, context: RequestContext, states: ProviderStates) -> AttentionList:
         """The doctor's findings about providers that their `states` do not show."""
         cached = await self._wait_for_findings(context, _check_installation)
-        needs = attention.in_order([*attention.of_providers(states), *(cached.found or ())])
+        needs = attention.in_order([*attention.of_providers(states), *cached.current])
         return AttentionList(
             each=[one for one in needs if one.words == attention.OF_PROVIDER], looking=False, whole=False
         )
@@ -153,8 +158,7 @@ class Findings:
     async def backlog(self, context: RequestContext) -> Backlog | None:
         """The waiting notifications. None without a recent response."""
         cached = await self._wait_for_findings(context, _fetch_backlog)
-        is_current = not cached.lacking and not cached.is_older_than(GOOD_SECONDS)
-        return cached.found[0] if cached.found and is_current else None
+        return next(iter(cached.current), None)
 
     def _refresh_if_stale(
         self, context: RequestContext, source: FindingSource, seconds: float = FRESH_SECONDS

@@ -19,10 +19,13 @@ class Outcome(StateLabel):
         return sum(counts.get(status, 0) for status in self.statuses)
 
 
+DELAYED: Final = Outcome("Delayed", "↻", "late", (Status.RETRYING, Status.PARKED))
+QUEUED: Final = Outcome("Queued", "○", "open", (Status.ACCEPTED, Status.QUEUED))
+"""These have had no attempt, so the statistics and the bars do not contain them."""
 OUTCOMES: Final = (
     Outcome("Sent", "✓", "good", (Status.SENT, Status.DELIVERED)),
     Outcome("Digested", "≡", "open", (DIGESTED,)),
-    Outcome("Delayed", "↻", "late", (Status.RETRYING, Status.PARKED)),
+    DELAYED,
     Outcome("Skipped", "⊘", "off", (Status.SUPPRESSED, Status.EXPIRED, Status.CANCELLED)),
     Outcome("Bounced or failed", "✕", "bad", (Status.FAILED, Status.BOUNCED, Status.DEAD_LETTERED)),
 )

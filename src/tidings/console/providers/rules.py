@@ -21,7 +21,7 @@ class ProviderMark(StateLabel):
 
 OURS, THEIRS = "The problem is on your side", "The problem is at the provider"
 _MARKS: Final = {
-    ProviderHealth.CREDENTIALS_REJECTED: ProviderMark("Credentials rejected", "✕", "bad", OURS),
+    ProviderHealth.CREDENTIALS_REJECTED: ProviderMark("Account rejected", "✕", "bad", OURS),
     ProviderHealth.DOWN: ProviderMark("Unavailable", "✕", "bad", THEIRS),
     ProviderHealth.MESSAGES_REJECTED: ProviderMark("Messages rejected", "✕", "bad", OURS),
     ProviderHealth.SENDER_REJECTED: ProviderMark("Sender rejected", "✕", "bad", OURS),
@@ -29,6 +29,7 @@ _MARKS: Final = {
     ProviderHealth.THROTTLED: ProviderMark("Rate limited", "‖", "late", THEIRS),
     ProviderHealth.BUDGET_SPENT: ProviderMark("Budget used up", "‖", "late", OURS),
     ProviderHealth.FAILING: ProviderMark("Calls fail", "!", "late", THEIRS),
+    ProviderHealth.LAST_REJECTED: ProviderMark("Last call rejected", "○", "off"),
     ProviderHealth.HEALTHY: ProviderMark("Healthy", "✓", "good"),
     ProviderHealth.IDLE: ProviderMark("Idle", "○", "off"),
 }
@@ -46,28 +47,42 @@ def provider_mark(provider: ProviderState) -> ProviderMark:
 
 
 def summarise_providers(channels: Sequence[ChannelStates]) -> str:
-    """One sentence about the worst problem: who has to fix it, and the effect on notifications."""
-    if away := [channel.gap for channel in channels if channel.workers == 0 and channel.gap]:
-        gap = f"{away[0][0].lower()}{away[0][1:]}"
-        return f"The problem is on your side: {gap}, so the state of its providers is unknown."
+    """Who has to fix the worst problem, and its effect on notifications. The other problems follow."""
     every = [(provider_mark(one), one, channel) for channel in channels for one in channel.providers]
     ill = sorted((one for one in every if one[1].problem), key=lambda one: one[1].health.rank)
+    problems = [f"{provider.name} {provider.problem}" for _, provider, _ in ill]
+    if away := [one.gap[0].lower() + one.gap[1:] for one in channels if one.workers == 0 and one.gap]:
+        lead = f"{OURS}: {away[0]}, so the state of its providers is unknown."
+        return lead + _describe_others([*away[1:], *problems])
     if not ill:
         return _describe_successes([provider for _, provider, _ in every])
     worst = [one for one in ill if one[0].tone == ill[0][0].tone]
     whose = {standing.whose for standing, _, _ in worst}
-    named = "; ".join(f"{provider.name} {provider.problem}" for _, provider, _ in worst[:MAX_NAMED])
-    more = f"; {len(worst) - MAX_NAMED} more have problems" if len(worst) > MAX_NAMED else ""
     lead = whose.pop() if len(whose) == 1 else "There are problems on both sides"
-    return f"{lead}: {named}{more}. {_describe_impact(*worst[0][1:])}"
+    named = _list_problems(problems[: len(worst)])
+    return f"{lead}: {named}. {_describe_impact(*worst[0][1:])}{_describe_others(problems[len(worst) :])}"
+
+
+def _list_problems(problems: Sequence[str]) -> str:
+    more = f"; {len(problems) - MAX_NAMED} more have problems" if len(problems) > MAX_NAMED else ""
+    return "; ".join(problems[:MAX_NAMED]) + more
+
+
+def _describe_others(problems: Sequence[str]) -> str:
+    return f" Also, {_list_problems(problems)}." if problems else ""
 
 
 def _describe_successes(providers: Sequence[ProviderState]) -> str:
-    """The providers that are known to work. Nothing is claimed about the others."""
+    """The providers that are known to work, and those whose last call was rejected."""
     names = [one.name for one in providers if one.health is ProviderHealth.HEALTHY]
-    if not names:
-        return "No provider has accepted a message in the last five minutes."
-    return f"In the last five minutes, {listed(names)} {'have' if names[1:] else 'has'} accepted messages."
+    sentences = []
+    if names:
+        have = "have" if names[1:] else "has"
+        sentences.append(f"In the last five minutes, {listed(names)} {have} accepted messages.")
+    sentences += [
+        f"At {one.name}, {one.detail}." for one in providers if one.health is ProviderHealth.LAST_REJECTED
+    ]
+    return " ".join(sentences) or "No provider has accepted a message in the last five minutes."
 
 
 def _describe_impact(provider: ProviderState, channel: ChannelStates) -> str:

@@ -49,6 +49,10 @@ def judge_provider(route: Route[Any, Any], *, has_ledger: bool = True) -> Condit
     ):
         age = max(seconds, calls.streak_seconds())
         found.append(Condition(ProviderHealth.DOWN, age, NO_RESPONSE, Reason.PROVIDER_UNAVAILABLE))
+    if calls.has_rejected_recently:
+        last = "call was" if calls.rejected == 1 else f"{calls.rejected} calls were"
+        detail = f"the last {last} rejected"
+        found.append(Condition(ProviderHealth.LAST_REJECTED, calls.streak_seconds(), detail))
     usual = ProviderHealth.HEALTHY if calls.has_accepted_recently else ProviderHealth.IDLE
     return min([*found, Condition(usual, route.breaker.age())], key=lambda one: one.health.rank)
 

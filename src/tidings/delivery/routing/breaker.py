@@ -178,7 +178,7 @@ class Breaker:
             detail = f"it asked for a pause: {response.detail}"
             self._start_cooldown(Reason.PROVIDER_THROTTLED, detail, response.retry_after)
         elif response.owner is ErrorOwner.CREDENTIAL:
-            detail = f"its credentials do not work: {response.detail}"
+            detail = f"it denies access: {response.detail}"
             self._start_cooldown(Reason.CREDENTIAL_REFUSED, detail, response.retry_after)
         else:
             self._record_failure(response)

@@ -82,6 +82,11 @@ class CallLog:
         return self._clock() < self._accepted_at + RECENT_SECONDS
 
     @property
+    def has_rejected_recently(self) -> bool:
+        """Whether the last of the `rejected` calls was within `RECENT_SECONDS`."""
+        return self.rejected > 0 and self._clock() < self._rejected_at + RECENT_SECONDS
+
+    @property
     def recent_rejection(self) -> Refused | None:
         """`last_rejection`, unless it is older than `DENIAL_SECONDS`."""
         return self.last_rejection if self._clock() < self._rejected_at + DENIAL_SECONDS else None

@@ -22,8 +22,9 @@ from tidings.kit.mail.setup_steps import find_setup_steps
 
 _REMEDIES: Final = {
     ProviderHealth.CREDENTIALS_REJECTED: (
-        "Correct its credentials in the settings or the providers file, and restart the {channel} service. "
-        "If it rejects an IP address, allow this machine's address there"
+        "Do what its response asks for. The account may be suspended or out of funds, or may not allow this "
+        "machine's IP address. If the credentials are wrong, correct them in the settings or the providers "
+        "file, and restart the {channel} service"
     ),
     ProviderHealth.DOWN: (
         "See whether it has an outage, and whether this machine may connect to it. It is tried again soon"
@@ -123,6 +124,10 @@ def _without_ended_problem(report: ProviderReport, accepted_at: datetime | None)
     Recent failures stay, because the provider may only reject this worker's machine.
     """
     last = report.last_refusal
+    if report.health is ProviderHealth.LAST_REJECTED and accepted_at:
+        rejected_at = max(report.since, last.at) if last else report.since
+        if rejected_at < accepted_at and accepted_at != report.last_accepted_at:
+            return replace(report, health=ProviderHealth.IDLE, detail=None)
     if report.health not in {ProviderHealth.MESSAGES_REJECTED, ProviderHealth.FAILING} or last is None:
         return report
     if accepted_at and last.at < min(accepted_at, now() - timedelta(seconds=STEADY_SECONDS)):

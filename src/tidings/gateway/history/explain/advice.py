@@ -38,8 +38,9 @@ _BY_REASON: Final[Mapping[Reason, str]] = {
     "check the followers of the topic.",
     Reason.FREQUENCY_CAPPED: "Nothing. The user has received as many notifications as they allow.",
     Reason.QUIET_HOURS: "Nothing for now. Notifications that cannot wait need the priority `critical`.",
-    Reason.CREDENTIAL_REFUSED: "Correct the provider's credentials or the providers file. `tidings doctor` "
-    "checks both. If other notifications are sent, the account may not be allowed to send to this recipient.",
+    Reason.CREDENTIAL_REFUSED: "Do what the provider's response asks for. The account may be suspended or "
+    "out of funds, or its credentials may be wrong, which `tidings doctor` checks. "
+    "If other notifications are sent, the account may not be allowed to send to this recipient.",
     Reason.PROVIDER_THROTTLED: f"{_AUTO_RETRY}. If it goes on, send more slowly or ask for a higher limit.",
     Reason.PROVIDER_UNAVAILABLE: f"{_AUTO_RETRY}. `tidings doctor` checks whether the provider responds.",
     Reason.SERVICE_UNAVAILABLE: f"{_AUTO_RETRY}. `tidings doctor` says which service is down.",
