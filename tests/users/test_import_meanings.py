@@ -442,4 +442,4 @@ async def test_empty_items_are_limited(
     """Reading ends at the limit, although empty items and lines never become rows."""
     response = await send(users, form.replace("…", empty * 1_500_000), kind, means="unsubscribes")
     assert response.status_code == 413
-    assert f"up to {limit}, and nothing was stored" in response.json()["detail"]
+    assert f"up to {limit}. Nothing was stored" in response.json()["detail"]

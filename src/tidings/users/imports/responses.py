@@ -81,7 +81,7 @@ async def refusing(upload: Chunks) -> AsyncIterator[None]:
         yield
     except TooLargeImport as error:
         await _drain(upload)
-        raise ContentTooLarge(f"{error}, and nothing was stored", code="body_too_large") from error
+        raise ContentTooLarge(f"{error}. Nothing was stored", code="body_too_large") from error
     except UnreadableImport as error:
         faults = [
             advise(f"Line {one.line}: {one.message}", *one.remedies, code=one.code, field=one.field)

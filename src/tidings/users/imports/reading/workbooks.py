@@ -33,7 +33,10 @@ LIMITS = ProcessLimits(seconds=8, memory=WORKBOOK_BYTES, expendable=True)
 _ROWS = msgspec.json.Decoder(Cells)
 _EXACT = 10**15
 """Spreadsheets round numbers with more digits."""
-_TOO_MANY_CELLS = "The sheet is too large, or has cells far outside its table. Split it, or save it as CSV"
+_TOO_MANY_CELLS = (
+    "The sheet is too large, or has cells far outside its table. Split it, or save it as CSV. A sheet can "
+    "have about a million cells"
+)
 _HIDDEN = (
     "This row is hidden or filtered out, so it is not clear whether to import it. Hidden rows with data: "
     "{:,}. To leave them out, copy the visible rows to a new workbook. To import them, show all rows and "
