@@ -170,7 +170,7 @@ async def test_pages_show_the_address_that_was_used(stack, page, check):
 
 
 async def test_cancelling_a_notification(stack, page):
-    """A waiting notification is cancelled with a reason, and an open page shows the new state."""
+    """A waiting notification is cancelled with a reason, which an open page and the audit log show."""
     later = (now() + timedelta(hours=1)).isoformat()
     waiting = await stack.accept(send_at=later)
     other = await page.context.new_page()
@@ -185,6 +185,8 @@ async def test_cancelling_a_notification(stack, page):
         await expect(short).to_contain_text("It was cancelled: The order was withdrawn.")
         await expect(one.get_by_text("Cancel notification")).to_have_count(0)
     assert (await stack.notification(waiting))["status"] == "cancelled"
+    await page.get_by_role("link", name="Audit log entries").click()
+    await expect(page.get_by_role("row", name=f"cancelled the notification {waiting}")).to_have_count(1)
 
 
 async def test_content_of_an_email(stack, page, check):

@@ -22,7 +22,7 @@ NOT_TO_REPEAT: Final = frozenset(
         *("user.erased", "user.erasure_requested", "user_history.erased"),
         *("suppression.added", "suppression.extended", "suppressions.imported"),
         *("device.removed", "destination.removed"),
-        *("notifications.cancelled", "broadcast.paused", "broadcast.stopped"),
+        *("notification.cancelled", "notifications.cancelled", "broadcast.paused", "broadcast.stopped"),
         *("schedule.paused", "schedule.ended"),
         *("partition.dropped", "audit_entries.dropped", "provider.tested"),
     }

@@ -28,6 +28,7 @@ ACTIONS: Final[Mapping[str, Phrase]] = {
     "session.started": Phrase("signed in"),
     "session.ended": Phrase("ended the session of", "thing"),
     "signing_key.created": Phrase("created a signing key for access tokens"),
+    "notification.cancelled": Phrase("cancelled the notification", "notification"),
     "notifications.cancelled": Phrase("cancelled notifications of", "thing"),
     "notification.repeated": Phrase("resent the notification", "notification"),
     "provider.tested": Phrase("sent a test message through the provider", "thing"),

@@ -179,6 +179,19 @@ async def test_cancelling_many_is_audited(caller: Caller) -> None:
     assert [entry["detail"] for entry in mine] == [{"cancelled": 1}]
 
 
+async def test_cancelling_one_is_audited(caller: Caller) -> None:
+    """The entry names the same caller as a bulk cancel, but no reason. A second cancel adds none."""
+    one = await caller.send(send_at=in_a_while())
+    group = await caller.send(send_at=in_a_while())
+    for _ in range(2):
+        await caller.cancel(one, reason="Ada Lovelace moved")
+    await caller.cancel_many(group_id=str(group))
+    (entry,) = (await caller.http.get(f"/v1/audit-log?subject={one}")).json()["entries"]
+    (of_many,) = (await caller.http.get(f"/v1/audit-log?subject={group}")).json()["entries"]
+    assert (entry["action"], entry["actor"]) == ("notification.cancelled", of_many["actor"])
+    assert not entry.get("detail")
+
+
 async def test_audited_filter_has_nothing_that_an_erasure_deletes(caller: Caller) -> None:
     """The entry names a user or a topic, but never a user's topic, or a replace key."""
     name = f"clinic-{uuid4().hex}"

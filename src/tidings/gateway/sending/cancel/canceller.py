@@ -47,7 +47,7 @@ class Canceller:
             Conflict: a worker has begun to send it, or it is finished.
             Unavailable: PostgreSQL or Redis is not responding, so it may still be sent.
         """
-        decided = await self._try_cancel([notification_id], CancelTerms(reason, caller.sandbox))
+        decided = await self._try_cancel([notification_id], CancelTerms(reason, caller.sandbox, caller.owner))
         if not decided:
             raise NOTIFICATION.missing(notification_id)
         ((_, problem),) = decided

@@ -168,7 +168,8 @@ CANCEL_MANY_TIMEOUT = 5.0
 class CancelTerms:
     """The options for cancelling notifications.
 
-    For a bulk request, `actor` is the caller, and `subject` and `selection` describe it in the audit log.
+    `actor` is the caller, for the audit log. A bulk request gets one entry with its `subject` and
+    `selection`. Without a `subject`, each cancelled notification gets its own.
     `only_tests` limits the cancellation to test notifications, for a test API key. `replaceable` lets a
     paused broadcast create the notifications again when it resumes. With `whole_digests`, cancelling a digest
     also cancels the fallbacks of all notifications that it combines.
@@ -272,6 +273,10 @@ class CancelStore:
             late = [one.id for one in found if one.id in barred and one.status.settled]
             if late and terms.reason:
                 await connection.execute(_EXPLAIN, *span_of(late), terms.reason)
+            if terms.actor is not None and not terms.subject:
+                reported = [one for one in late if locked[one].status is Status.CANCELLED]
+                for ended in moving + reported:
+                    await audit(connection, terms.actor, "notification.cancelled", str(ended))
         cancelled = {one: msgspec.structs.replace(locked[one], status=Status.CANCELLED) for one in moving}
         return {one.id: one for one in found} | cancelled
 
@@ -294,7 +299,7 @@ class CancelStore:
             StatusEvent(notification_id=one, status=Status.CANCELLED, at=at, detail=why) for one in ids
         ]
         await self._states.finish(connection, endings)
-        if terms.actor is not None:
+        if terms.actor is not None and terms.subject:
             # Without the reason: it may name a person, and the audit log is never erased.
             detail = {"cancelled": len(ids), **terms.selection}
             await audit(connection, terms.actor, "notifications.cancelled", terms.subject, detail)
