@@ -3,6 +3,7 @@
 import os
 import signal
 from contextlib import asynccontextmanager
+from datetime import timedelta
 
 import pytest
 from playwright.async_api import expect
@@ -12,7 +13,7 @@ from support.polling import eventually
 from tidings.client.sdk import Tidings
 from tidings.contracts.keys import NewApiKey
 from tidings.contracts.scopes import Role
-from tidings.kit.ids import new_id
+from tidings.kit.ids import new_id, now
 
 SEND = "/send?user=demo&template=welcome"
 
@@ -78,6 +79,19 @@ async def test_lists_while_the_user_service_hangs(stack, page):
     try:
         await page.goto("/notifications", timeout=20_000)
         await page.get_by_role("heading", name="Notifications").wait_for()
+    finally:
+        os.kill(hanging, signal.SIGCONT)
+
+
+@pytest.mark.up
+async def test_scheduled_notification_while_its_forecast_hangs(stack, page):
+    """The page is shown without the forecast, before the gateway gives up on the service."""
+    scheduled = await stack.accept(send_at=(now() + timedelta(days=1)).isoformat())
+    hanging = stack.service_pid("email")
+    os.kill(hanging, signal.SIGSTOP)
+    try:
+        await page.goto(f"/notifications/{scheduled}", timeout=20_000)
+        await expect(page.locator(".answer")).to_contain_text("It is due")
     finally:
         os.kill(hanging, signal.SIGCONT)
 

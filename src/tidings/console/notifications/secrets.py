@@ -5,8 +5,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.submitting import optional
 from tidings.console.variables.fields import is_below
 from tidings.console.variables.shapes import FieldKind, Shape, shape_of
 from tidings.console.variables.typed import ROOT, ROWS
@@ -48,10 +48,8 @@ async def deleted_secrets(context: RequestContext, one: Notification) -> Deleted
 
 async def _fetch_template_shape(context: RequestContext, one: Notification) -> Shape:
     """All variables of the template; plain texts if it cannot be read."""
-    try:
-        found = await context.tidings.authoring.template(one.template_id, version=one.template_version)
-    except RemoteProblem, RemoteUnavailable:
-        found = None
+    reading = context.tidings.authoring.template(one.template_id, version=one.template_version)
+    found = await optional(reading, None)
     if found is not None:
         return shape_of(found.value, one.channel, {})
     names = {_ROW.split(path.removeprefix(f"{ROOT}."))[0].split(".")[0] for path in one.deleted_secrets}

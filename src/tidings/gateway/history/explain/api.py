@@ -1,5 +1,8 @@
 """Why a notification is where it is, over HTTP."""
 
+import asyncio
+from contextlib import suppress
+from typing import Final
 from uuid import UUID
 
 from litestar.di import NamedDependency
@@ -19,6 +22,9 @@ from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 from tidings.kit.security.auth import AuthenticatedRequest, requires
+
+FORECAST_SECONDS: Final = 5.0
+"""How long an explanation waits for its forecast. A hanging service would delay it for half a minute."""
 
 routes = Routes(
     "/v1/notifications/{notification_id:str}/explain",
@@ -50,9 +56,7 @@ async def explain_notification(
         if found is None or facts is None:
             return None
         if found.status is Status.SCHEDULED and not is_due(found, facts):
-            message = await explanation_store.read_message(found.id)
-            forecast = await channels.dry_run(message, found.send_at or now()) if message else None
-            return explanation(found, facts, WaitingConditions(forecast=forecast))
+            return explanation(found, facts, await _forecast(found, explanation_store, channels))
         return explanation(
             found, facts, await _find_waiting_conditions(found, facts, explanation_store, outage_finder)
         )
@@ -60,6 +64,17 @@ async def explain_notification(
     own = NOTIFICATION.found(await explain(NOTIFICATION.id_of(notification_id)), notification_id)
     digest = await explain(own.digest_id) if own.digest_id else None
     return with_digest(own, digest) if digest else own
+
+
+async def _forecast(
+    found: Notification, explanation_store: ExplanationStore, channels: ChannelServices
+) -> WaitingConditions:
+    """What would happen to a notification at its scheduled time, unless that takes long to find out."""
+    if message := await explanation_store.read_message(found.id):
+        with suppress(TimeoutError):
+            async with asyncio.timeout(FORECAST_SECONDS):
+                return WaitingConditions(forecast=await channels.dry_run(message, found.send_at or now()))
+    return WaitingConditions()
 
 
 async def _find_waiting_conditions(

@@ -96,6 +96,9 @@ def describe_wait(
     last = _decisive_event(found)
     until = last.next_attempt_at if last and found.status is not Status.QUEUED else None
     if last is None or until is None or until <= now():
+        if last is not None and last.reason is Reason.SERVICE_UNAVAILABLE:
+            why = _format_detail_with_reason(last.detail, last)
+            return WaitDescription(why, f"It is waiting to be tried again: {why}.")
         what = f"the {found.channel} service to send it"
         return WaitDescription(what, f"It is waiting for {what}.{_describe_queue_position(conditions)}")
     why = _format_detail_with_reason(last.detail, last)
