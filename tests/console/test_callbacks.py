@@ -130,13 +130,18 @@ async def test_pages_warn_until_an_event_is_delivered(stack, page, check, receiv
 
 
 @pytest.mark.long
-async def test_test_event_for_a_hanging_receiver(page, receiver, tidings):
-    """The console waits longer than the gateway, and shows its result."""
+async def test_test_event_for_a_hanging_receiver(stack, page, check, receiver, tidings):
+    """The console waits longer than the gateway, and shows its result in place of the earlier verdict."""
     endpoint = await tidings.callbacks.create(NewCallbackEndpoint(url=receiver.url))
-    receiver.responds.clear()
+    await stack.wait_settled(await stack.accept())
     await page.goto(f"/callbacks/{endpoint.id}")
+    await page.get_by_text("The last event was delivered").wait_for()
+    receiver.responds.clear()
     await page.get_by_role("button", name="Send a test event").click()
     await page.get_by_text(re.compile(r"was not delivered\. 127\.0\.0\.1\S* did not answer")).wait_for()
+    await expect(page.locator("#deliveries")).not_to_contain_text("Healthy")
+    await expect(page.locator("[data-every]#deliveries")).to_have_count(0)
+    await check()
     await tidings.callbacks.delete(endpoint.id)
 
 
@@ -158,7 +163,7 @@ async def test_endpoint_is_changed_and_deleted(page, check, receiver, tidings):
     found = await tidings.callbacks.read(endpoint.id)
     assert (found.description, found.events, found.channels) == ("Orders", new.events, new.channels)
 
-    await page.get_by_text("Replace secret", exact=True).click()
+    await page.get_by_text("Replace secret…", exact=True).click()
     await page.get_by_role("button", name="Replace the secret").click()
     await page.get_by_text("The old secret works for 24 more hours").wait_for()
     secret = await page.locator("#secret").inner_text()
@@ -166,10 +171,10 @@ async def test_endpoint_is_changed_and_deleted(page, check, receiver, tidings):
     assert secret != endpoint.secret
 
     await page.get_by_role("link", name="Open the endpoint").click()
-    await page.get_by_text("Disable", exact=True).click()
+    await page.get_by_text("Disable…", exact=True).click()
     await page.get_by_role("button", name="Disable the endpoint").click()
     await page.get_by_text("It was disabled by its owner").wait_for()
-    await page.get_by_text("Delete", exact=True).click()
+    await page.get_by_text("Delete…", exact=True).click()
     await page.get_by_text("including all that were not delivered").wait_for()
     await check()
     assert (await tidings.callbacks.read(endpoint.id)).status is EndpointStatus.DISABLED
