@@ -193,6 +193,29 @@ async def test_list_with_the_id_of_a_category(page):
     await page.wait_for_url("**/audiences")
 
 
+async def test_newsletter_is_deleted_and_added_again(page, check):
+    """Readers can turn off a newsletter's category. It outlasts the list, as the question says."""
+    name = f"coffee-{uuid4().hex[:8]}"
+    await add_list(page, name)
+    await page.get_by_text("Delete audience…").click()
+    await page.get_by_text("Its category stays").wait_for()
+    await check()
+    await page.get_by_role("button", name=f"Delete {name}").click()
+    await page.wait_for_url("**/audiences")
+    await add_list(page, name)
+    await page.get_by_text("left from a deleted newsletter").wait_for()
+    await page.goto("/categories")
+    await expect(page.get_by_role("row", name=name)).to_contain_text(
+        "can turn it off, or on for text messages"
+    )
+    await page.get_by_role("link", name=name).click()
+    await page.get_by_text("Delete category…").click()
+    await page.get_by_role("button", name=f"Delete {name}").click()
+    await page.wait_for_url("**/categories")
+    await add_list(page, name)
+    await expect(page.get_by_label("Category")).to_have_value(name)
+
+
 async def test_new_newsletter_keeps_earlier_opt_outs(page, stack):
     """An address that has left marketing does not get a new list, although that has another category."""
     tag = uuid4().hex[:8]

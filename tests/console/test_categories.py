@@ -2,7 +2,7 @@
 
 import re
 from datetime import timedelta
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 import pytest
 from playwright.async_api import expect
@@ -91,14 +91,15 @@ async def test_making_a_category_required_asks(stack, page, check):
         await tidings.categories.delete(name)
 
 
-async def test_category_of_a_scheduled_broadcast_stays(stack, page, check):
-    """The refusal names the broadcast."""
+@pytest.mark.parametrize("title", ["Issue <b>1</b>", None])
+async def test_category_of_a_scheduled_broadcast_stays(stack, page, check, title):
+    """The refusal links to the broadcast by its name or subject, and to a scheduled notification."""
     name = f"tips-{uuid4().hex[:8]}"
     news = {"channel": "email", "category": name, "content": {"email": {"subject": "Tips", "text": "Tips"}}}
     later = (now() + timedelta(days=1)).isoformat()
     new = {
         "request_id": name,
-        "name": "Issue 1",
+        "name": title,
         "audience": "everyone",
         "notification": news,
         "send_at": later,
@@ -106,13 +107,21 @@ async def test_category_of_a_scheduled_broadcast_stays(stack, page, check):
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         await tidings.categories.put(name, NewCategory(name=name))
         sent = (await stack.http.post(f"{stack.gateway}/v1/broadcasts", json=new)).raise_for_status()
+        waiting = await stack.accept(**news, template_id=None, variables=None, send_at=later)
         try:
             await page.goto(f"/categories/{name}")
             await page.get_by_text("Delete category…").click()
             await page.get_by_role("button", name=f"Delete {name}").click()
-            await page.get_by_text("is needed by the broadcast “Issue 1”").wait_for()
+            shown = f"“{title or 'Tips'}”"
+            await page.get_by_text(f"is needed by the broadcast {shown}, the scheduled").wait_for()
+            await expect(page.get_by_role("link", name=waiting)).to_have_attribute(
+                "href", f"/notifications/{waiting}"
+            )
             await check()
+            await page.get_by_role("link", name=shown).click()
+            await page.wait_for_url(f"**/broadcasts/{sent.json()['id']}")
         finally:
+            await tidings.notifications.cancel(UUID(waiting))
             await tidings.broadcasts.stop(sent.json()["id"])
         await tidings.categories.delete(name)
 

@@ -26,6 +26,7 @@ from tidings.console.layout.choices import OWN_CATEGORY, categories_of
 from tidings.console.layout.forms import Form, without_id
 from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import SEVERAL, people_known_as
+from tidings.console.layout.refusals import link_work
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.contracts.audiences import (
@@ -91,7 +92,10 @@ async def add_audience(context: SignedIn) -> Response[Any]:
             draft, faults={"id": f"There is already an audience with the ID {audience_id}"}
         )
     if draft.category == OWN_CATEGORY and audience_id in {one.id for one in await categories_of(context)}:
-        fault = f"There is already a category with the ID {audience_id}. Enter another ID"
+        fault = (
+            f"There is already a category with the ID {audience_id}. Enter another ID. "
+            "If the category is left from a deleted newsletter, you can delete it instead"
+        )
         return await page.show(draft, faults={"id": fault})
     if draft.category == OWN_CATEGORY:
         # Changing the category copies the opt-outs, so addresses that have left `marketing` stay opted out.
@@ -164,7 +168,11 @@ async def delete_audience(audience_id: FromPath[str], context: SignedIn) -> Resp
     if isinstance(deleted, Rejection):
         audience = await context.tidings.audiences.read(audience_id)
         page = _AudiencePage(context, audience)
-        return await page.show(_stored_draft(audience), faults={"delete": deleted.detail})
+        return await page.show(
+            _stored_draft(audience),
+            faults={"delete": deleted.detail},
+            refusal=await link_work(context, deleted.detail),
+        )
     return redirect("/audiences")
 
 

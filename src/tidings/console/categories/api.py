@@ -9,6 +9,7 @@ from litestar.params import FromPath, FromQuery
 from tidings.console.layout.choices import senders_of, template_ids
 from tidings.console.layout.forms import Form, is_outdated, state_of, without_id
 from tidings.console.layout.pages import address_of, redirect
+from tidings.console.layout.refusals import link_work
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.results.summary import summary_of
@@ -44,7 +45,7 @@ async def categories(context: SignedIn, cursor: FromQuery[str] = "") -> Response
         {"category": one, "off": [channel for channel in Channel if not getattr(one, channel)]}
         for one in page.categories
     ]
-    return context.render("categories/list.html", found=found, more=more)
+    return context.render("categories/list.html", found=found, channels=list(Channel), more=more)
 
 
 @routes.get("/new-category")
@@ -96,7 +97,11 @@ async def delete_category(category_id: FromPath[str], context: SignedIn) -> Resp
     if isinstance(deleted, Rejection):
         category = await context.tidings.categories.read(category_id)
         return await _render_category_form(
-            context, _fill_form(category), category=category, faults={"delete": deleted.detail}
+            context,
+            _fill_form(category),
+            category=category,
+            faults={"delete": deleted.detail},
+            refusal=await link_work(context, deleted.detail),
         )
     return redirect("/categories")
 

@@ -8,6 +8,7 @@ from litestar.params import FromPath, FromQuery
 
 from tidings.console.layout.forms import Form, is_outdated, state_of, without_id
 from tidings.console.layout.pages import address_of, redirect
+from tidings.console.layout.refusals import link_work
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.results.summary import summary_of
@@ -84,7 +85,11 @@ async def delete_sender(sender_id: FromPath[str], context: SignedIn) -> Response
     if isinstance(deleted, Rejection):
         sender = await context.tidings.senders.read(sender_id)
         return await _render_sender_form(
-            context, _fill_form(sender), sender=sender, faults={"delete": deleted.detail}
+            context,
+            _fill_form(sender),
+            sender=sender,
+            faults={"delete": deleted.detail},
+            refusal=await link_work(context, deleted.detail),
         )
     return redirect("/senders")
 

@@ -31,7 +31,7 @@ class DeletionGuard(SqlStore):
         self._seconds = seconds
 
     async def check_unused(self, kind: NeededKind, needed_id: str, caller: Principal) -> None:
-        """Check that no work needs something. Broadcasts that the caller cannot read are named by their id.
+        """Check that no work needs something. Only callers who can read a broadcast learn its name.
 
         Raises:
             Conflict: `audience_in_use`, `category_in_use`, `sender_in_use` or `template_in_use`.
@@ -87,7 +87,7 @@ def _name_work(work: Sequence[Record]) -> str:
 _BROADCASTS = f"""
 select 'broadcast' as noun, 1 as count,
     case when request ->> 'name' is not null and owner = coalesce($1, owner)
-        then '“' || (request ->> 'name') || '”' else id::text end as name,
+        then id::text || ' “' || (request ->> 'name') || '”' else id::text end as name,
     case when listing_at is not null then request ->> 'audience' end as audience,
     message #>> '{{email,sender}}' as sender, message #>> '{{content,category}}' as category,
     message ->> 'template_id' as template, (message ->> 'template_version')::integer as version
