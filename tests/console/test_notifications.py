@@ -135,7 +135,7 @@ async def test_filters_and_export_of_notifications(stack, page, check):
     await expect(page.get_by_label("User", exact=True)).to_have_value("listed@example.com")
     assert user_id in await page.get_by_role("link", name="Download as CSV").get_attribute("href")
     await page.get_by_label("Template").fill("wel come")
-    await expect(page.get_by_role("alert")).to_contain_text("Expected")
+    await expect(page.get_by_role("alert")).to_contain_text("Enter a text of 1 to 100 letters")
     await page.get_by_label("Template").fill("")
     await expect(page.locator("#found tbody tr")).to_have_count(3)
     await check()

@@ -95,9 +95,11 @@ CHANGED = {
 CHANGED_FIELDS = {
     "Broadcast": {"skip_one_off"},
     "CategoryRequest": {"name"},
+    "ChannelBacklog": {"failure"},
     "DeadLetterDetail": {"text_hidden"},
     "IdentifiedUser": {"paired_with"},
     "NotificationContent": {"text_hidden"},
+    "ProviderState": {"health"},
     "Repeated": {"warnings"},
     "Replayed": {"warnings"},
     "User": {"paired_with"},
