@@ -112,6 +112,10 @@ class ForwardedChangeValidator:
         category_id = call.ids["id"]
         if not is_slug(category_id) or category_id in ALWAYS_REQUIRED:
             return  # the user service rejects these
+        if senders := call.caller.senders:
+            stored = await self._fetch_categories()
+            if any(one.id == category_id and one.sender not in senders for one in stored):
+                return  # the user service rejects this caller, who must not learn about the work of others
         if names := await self._api_keys.list_keys_with_category(category_id):
             message = (
                 f"Emails over SMTP with these API keys have the category {category_id}: {', '.join(names)}. "
