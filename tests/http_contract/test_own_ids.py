@@ -279,6 +279,20 @@ async def test_filters_take_own_ids(http, add_history, form, subtests):
             assert count(await ask(http, place, **request(user.own))) == 1
 
 
+@pytest.mark.parametrize("form", FORMS)
+async def test_schedules_take_own_ids(http, form):
+    """The list contains the schedules of this user alone. With an unknown id, it is empty."""
+    user, other = [await add_user(http, FORMS[form]()) for _ in range(2)]
+    new_schedule = WAYS["POST /v1/schedules"]
+    created = [
+        await ask(http, "POST /v1/schedules user_id", json=new_schedule({"user_id": one.id}))
+        for one in (user, other)
+    ]
+    for name, expected in ((user.own, [created[0]["id"]]), ("nobody", [])):
+        found = await ask(http, "GET /v1/schedules user_id", **in_query(name))
+        assert [one["id"] for one in found["schedules"]] == expected
+
+
 async def test_broadcasts_take_own_ids(http):
     """The list contains the broadcasts to this user alone. With an unknown id, it is empty."""
     users, audience = [await add_user(http, form()) for form in FORMS.values()], f"own-{uuid4().hex}"
@@ -384,6 +398,7 @@ def test_every_place_is_tested():
         *FILTERS,
         "GET /v1/broadcasts user_id",
         "GET /v1/events user_id",
+        "GET /v1/schedules user_id",
         *(f"{one} {name}" for one in LISTS for name in ("add", "remove")),
         *(f"{one} {name}" for one in TOKENS for name in ("recipient", "external_id", "user_id")),
         *(f"{one} external_id" for one in STORING),
