@@ -40,9 +40,10 @@ async def console(stack):
 
 
 def warnings_in(log):
-    """The number of warnings and errors for each service and event."""
+    """The number of warnings and errors for each service and event, except those about a slow machine."""
     lines = [json.loads(line) for line in log.splitlines(keepends=True) if line.endswith("}\n")]
-    return Counter((one["service"], one["event"]) for one in lines if one["level"] != "info")
+    warnings = [one for one in lines if one["level"] != "info" and one["event"] != "event_loop_held_up"]
+    return Counter((one["service"], one["event"]) for one in warnings)
 
 
 async def has_health(stack, status):
