@@ -543,6 +543,19 @@ async def test_new_language_has_its_own_plain_text_and_lang(page, check, authori
     assert 'lang="en"' not in email.html
 
 
+async def test_review_names_an_untranslated_language(page, authoring):
+    """A new language has another `lang` and no plain text, which does not make it a translation."""
+    name = f"welcome-{next(numbers)}"
+    await authoring.duplicate("welcome", name)
+    await page.goto(f"/templates/{name}/edit")
+    await page.get_by_role("link", name="Add a language").click()
+    await page.get_by_label("Language", exact=True).fill("French")
+    await page.get_by_role("button", name="Add language").click()
+    await page.get_by_role("region", name="French").get_by_role("textbox", name="Subject").fill("Bienvenue")
+    await page.get_by_role("button", name="Review and publish").click()
+    await page.get_by_text("French has the same text as English").wait_for()
+
+
 async def test_deleting_a_partial_asks(page, check, authoring):
     """The first click only says what is lost."""
     name = f"footer-{next(numbers)}"

@@ -80,9 +80,14 @@ def copy_language(fields: Fields, code: str) -> dict[str, str]:
     }
     source = copied.get(f"{code}.email.source", "")
     if source.strip():
-        copied[f"{code}.email.source"] = _DECLARED_LANGUAGE.sub(lambda found: found[1] + code, source)
+        copied[f"{code}.email.source"] = declare_language(source, code)
         copied[f"{code}.email.text"] = ""
     return copied
+
+
+def declare_language(source: str, code: str) -> str:
+    """An email's source with this language in its `lang`, if it has one."""
+    return _DECLARED_LANGUAGE.sub(lambda found: found[1] + code, source)
 
 
 def languages_in(fields: Fields) -> list[TemplateLanguage]:

@@ -16,7 +16,7 @@ from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import NOT_ALLOWED, Rejection, optional, or_none, submit
 from tidings.console.templates.beginning import words_of
 from tidings.console.templates.changes import changes_in
-from tidings.console.templates.languages import language_name
+from tidings.console.templates.languages import declare_language, language_name
 from tidings.console.templates.mistakes import outdated_plain_texts, unshown_in
 from tidings.console.templates.previews import Appearance, as_typed, email_page, person_of, render_preview
 from tidings.contracts.base import is_slug
@@ -179,14 +179,16 @@ async def _hints_on(context: RequestContext, draft: Template) -> list[str]:
         f"{language_name(code)} has the same text as {language_name(first)}"
         for code in languages
         if code != first
-        and _list_body_texts(draft.content[code]) == _list_body_texts(draft.content.get(first))
+        and _list_body_texts(draft.content[code], code) == _list_body_texts(draft.content.get(first), code)
     ]
     unshown = Appearance(unshown=[*unshown_in(draft.content)])
     return [*dict.fromkeys([*unshown.hints, *same, *(hint for one in found for hint in one.hints)])]
 
 
-def _list_body_texts(local: LocalContent | None) -> Sequence[str | None]:
-    """The text that remains in the first language if only the subject is translated."""
+def _list_body_texts(local: LocalContent | None, code: str) -> Sequence[str]:
+    """The texts of a copy in the language `code`, which remain if only its subject is translated."""
     parts = [one for channel in Channel if (one := local.on(channel))] if local else []
     fields = parts[0].fields() if parts else {}
-    return [text for name, text in fields.items() if name != "subject"]
+    has_html = not fields.keys().isdisjoint({"html", "mjml", "markdown"})
+    left_out = {"subject", "text"} if has_html else {"subject"}
+    return [declare_language(text, code) for name, text in fields.items() if name not in left_out]
