@@ -25,7 +25,7 @@ async def test_signing_in_with_a_provider(context, stack, provider):
     await page.goto("/people?locale=de")
     await page.get_by_role("link", name="Sign in with your work account").click()
     await page.get_by_placeholder("sub").fill("grace")
-    await page.get_by_role("button", name="Authorize").click()
+    await page.get_by_role("button", name="Authorize", exact=True).click()
     await page.wait_for_url("**/people?locale=de")
     await page.locator("summary").filter(has_text="grace@example.com").click()
     await page.get_by_text("developer").wait_for()
@@ -61,7 +61,7 @@ async def test_signing_in_without_a_role(context, provider):
     await page.goto("/senders")
     await page.get_by_role("link", name="Sign in with your work account").click()
     await page.get_by_placeholder("sub").fill("guest")
-    await page.get_by_role("button", name="Authorize").click()
+    await page.get_by_role("button", name="Authorize", exact=True).click()
     await (
         page.get_by_role("alert")
         .filter(has_text="guest@example.com has no role in this installation")

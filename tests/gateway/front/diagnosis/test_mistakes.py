@@ -218,7 +218,7 @@ async def start_with_wrong_password(postgres, url, shared):
         TemplatesSettings,
         service_secret=SERVICE_SECRET,
         port=free_port(),
-        database_url=url.replace("tidings_templates@", "tidings_templates:wrong@"),
+        database_url=url.replace("tidings_templates@", "tidings_templates:mistyped@"),
         cache_url=shared["cache_url"],
     )
     with pytest.raises(AssertionError, match="ended with"):
@@ -237,7 +237,7 @@ async def diagnosis_of(gateway):
     code, shown = await run_command("doctor", "--json", "--url", url, "--api-key", API_KEY)
     assert code in {0, 1, 2}, shown
     assert "secret@" not in shown
-    assert "wrong" not in shown
+    assert "mistyped" not in shown
     found = {}
     for one in json.loads(shown)["findings"]:
         found.setdefault((one["area"], one["subject"]), one)
