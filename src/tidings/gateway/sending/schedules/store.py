@@ -134,7 +134,7 @@ class ScheduleStore(SqlStore):
     async def _read_user_names(self, user_id: str) -> list[str]:
         """All forms of a user's id that a schedule may have, including the ids of merged users."""
         user_ids = map(uuid_of, [user_id, *await read_other_ids(self._database, user_id)])
-        return [name for one in user_ids if one for name in spellings_of(one)]
+        return list({name for one in user_ids if one for name in spellings_of(one)})
 
     async def find(self, schedule_id: UUID, owner: str | None) -> StoredSchedule | None:
         """A schedule, if it exists."""
@@ -265,7 +265,8 @@ _PAGE = f"select {_SHOWN} from schedules {_PAGE_FILTER} order by id desc limit $
 # With `offset`, PostgreSQL does not read all schedules in their order to find the user's.
 _PAGE_OF_USER = f"""
 select {_SHOWN}
-from (select * from schedules where notification ->> 'user_id' = any($6::text[]) offset 0) as own
+from unnest($6::text[]) as spelling,
+    lateral (select * from schedules where notification ->> 'user_id' = spelling offset 0) as own
 {_PAGE_FILTER} order by id desc limit $4
 """
 _READ = f"select {_SHOWN} from schedules where id = $1 and ($2::text is null or owner = $2)"
