@@ -105,7 +105,7 @@ class Reservation:
         """Wait for the memory to send the email. For the gateway, it is JSON of up to twice the size."""
         if self.refusal is None and self.size > LARGE_BYTES:
             own = min(4 * self.size, MAX_SENDING_BYTES)
-            await self._take_turn(own, Demand(own, peak=own + min(8 * self.size, SEND_BYTES)))
+            await self._take_turn(own, Demand(own, peak=own + min(10 * self.size, SEND_BYTES)))
 
     def refuse(self, refusal: Rejected) -> None:
         """Reject the email at its end, and give its turn back now."""
