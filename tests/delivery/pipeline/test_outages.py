@@ -86,6 +86,18 @@ async def test_lost_responses_count_from_the_second(worker, simulator, world, ne
     assert not critical_wait()
 
 
+async def test_lost_responses_count_for_codes_that_were_overtaken(
+    worker, simulator, world, new_code, address
+):
+    """Both codes were due before the provider accepted its last message."""
+    await deliver(worker, new_code(user_id=await world.add_user(email=f"{uuid4().hex}@example.com")))
+    await misbehave(simulator, {"drop_response": True, "match": address})
+    await deliver(worker, new_code())
+    assert not critical_wait()
+    await deliver(worker, new_code())
+    assert critical_wait()
+
+
 async def test_code_that_expires_in_an_outage_still_counts(worker, simulator, new_code, several, address):
     """Otherwise, codes that expire quickly would never wait long enough for an alert."""
     await misbehave(simulator, {"smtp_code": 421, "match": address})

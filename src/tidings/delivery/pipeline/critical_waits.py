@@ -79,9 +79,10 @@ class CriticalWaits:
             return
         if isinstance(outcome, Retry | Failed) and outcome.reason is Reason.OUTCOME_UNKNOWN:
             since = self._unanswered_since[outcome.provider]
-            if since <= self._accepted_at[outcome.provider]:
+            accepted_at = self._accepted_at[outcome.provider]
+            if since <= accepted_at:
                 # One lost response is no outage, and the message has probably arrived. Two in a row are.
-                self._unanswered_since[outcome.provider] = wait.since
+                self._unanswered_since[outcome.provider] = wait.since if wait.since > accepted_at else time()
                 return
             wait = wait._replace(since=since, provider=outcome.provider)
         match outcome, settlement:
