@@ -39,11 +39,7 @@ _ON_ONE_LINE = 'It must be TOML, which on one line is: providers.NAME = {kind = 
 
 
 class ProviderConfig(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind", forbid_unknown_fields=True):
-    """The fields that every provider has. `seconds` limits one command or request.
-
-    `per_second` and `per_day` are budgets for all worker processes together. Messages beyond them wait.
-    With `expect_reports` off, Tidings does not warn that the provider's delivery reports cannot arrive.
-    """
+    """The fields that every provider has."""
 
     status_page: ClassVar[str | None] = None
     """The page on which the provider reports outages."""
@@ -53,9 +49,14 @@ class ProviderConfig(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"
     """The name and the version of the provider's package, unless the provider is ours."""
 
     seconds: Annotated[float, Meta(gt=0, le=600)] = 30.0
+    """The time limit for one request or SMTP command, including the connection."""
     per_second: Annotated[float, Meta(gt=0, le=100_000)] | None = None
+    """The budget for requests or SMTP messages in a second, for all workers together."""
     per_day: Annotated[int, Meta(ge=1)] | None = None
+    """The budget for messages in a UTC day, for all workers together."""
     expect_reports: bool = True
+    """With `false`, Tidings does not warn that delivery reports cannot arrive. Any that arrive still count.
+    """
 
     @classmethod
     def add_defaults(cls, table: dict[str, Any]) -> dict[str, Any]:
@@ -78,27 +79,27 @@ FindPlugin = Callable[[str], type[ProviderConfig] | None]
 
 
 class Lanes(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The order in which each lane tries providers: `["ses:3|sendgrid:1", "relay"]`.
+    """The table `[lanes]`: the order in which each priority tries providers.
 
-    Steps are tried in order. Within a step, `|` separates names that are chosen at random by weight (default
-    1). A lane that is left out is the same as `normal`, and the default of `normal` is every provider in the
-    file's order. After `message_seconds`, no further provider is tried, and the message waits for its next
-    attempt.
+    A lane is a list of steps, as in `["ses:3|sendgrid:1", "relay"]`. Steps are tried in order. Within a step,
+    `|` separates names that are chosen at random by weight (default 1).
     """
 
     critical: list[Step] | None = None
+    """The steps for critical messages. By default, those of `normal`."""
     normal: list[Step] | None = None
+    """The steps for normal messages. By default, every provider in the order of the file."""
     bulk: list[Step] | None = None
+    """The steps for bulk messages. By default, those of `normal`."""
     message_seconds: Annotated[float, Meta(gt=0, le=3600)] = 120.0
+    """After this time, no further provider is tried, and the message waits for its next attempt."""
 
 
 class DomainConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A table `[domains."shop.example"]`: a domain that messages can come from.
-
-    Only its `providers` send them; by default, every provider does.
-    """
+    """A table `[domains."shop.example"]`: a domain that messages can come from."""
 
     providers: Annotated[list[str], Meta(min_length=1)] | None = None
+    """The providers at which you have verified this domain; by default, all. Each lane needs one of them."""
 
 
 Lane = tuple[tuple[tuple[str, float], ...], ...]

@@ -13,10 +13,12 @@ Value = str | int | float | bool
 
 
 class FieldIs(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A field of a webhook, and its value or a list of allowed values."""
+    """A field of a webhook, and the value that it must have."""
 
     field: Path
+    """The path of the field."""
     is_: Value | list[Value] = msgspec.field(name="is")
+    """Its value, or a list of allowed values."""
 
     def applies_to(self, report: object) -> bool:
         """Whether the report has one of the values in the field."""

@@ -31,21 +31,25 @@ class StatusWith(FieldIs, frozen=True, kw_only=True):
     """A status that only has its meaning if a second field has a certain value."""
 
     status: Value | list[Value]
+    """The status, or a list."""
 
 
 Statuses = Value | StatusWith | list[Value | StatusWith]
 
 
 class ReportsConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The fields of a table `reports` that authenticate a request.
-
-    The request contains the `secret`: after `?token=`, as a bearer token, or as the password of Basic
-    authentication. With `signature_header`, this header contains the HMAC-SHA256 of `signed` instead.
-    """
+    """The fields of a table `reports` that authenticate a request."""
 
     secret: Annotated[str, Meta(min_length=16, max_length=1_000)]
+    """A random text of at least 16 characters. A request must contain it: after `?token=`, as a bearer token,
+    or as the password of Basic authentication.
+    """
     signature_header: str | None = None
+    """The header with the HMAC-SHA256 of `signed`, in hexadecimal or base64. Its key is the `secret`, which
+    the request then does not contain.
+    """
     signed: Annotated[str, Meta(pattern=r"\{\{body\}\}")] = "{{body}}"
+    """The signed text. Other placeholders are headers, as in `{{body}}.{{X-Nonce}}`."""
 
 
 def authenticate_request(request: WebhookRequest, config: ReportsConfig) -> None:

@@ -42,19 +42,24 @@ _SENDER_ERRORS: Final = frozenset(
 
 
 class MicrosoftGraph(Provider[Email]):
-    """Sends MIME, because Graph's JSON only allows `X-` headers, and so none for unsubscribing.
+    """Microsoft Graph, which sends from mailboxes in Exchange Online.
 
-    National clouds have their own `url` and `login_url`: https://learn.microsoft.com/graph/deployments
-    There is no `check`, because the permission `Mail.Send` allows no request that only reads.
+    It sends MIME, because Graph's JSON only allows `X-` headers, and so none for unsubscribing. There is no
+    `check`, because the permission `Mail.Send` allows no request that only reads.
     """
 
     status_page = "https://status.cloud.microsoft"
 
     tenant: str
+    """The id or domain of your organisation."""
     client_id: str
+    """The id of your application in Microsoft Entra."""
     client_secret: Secret
+    """The secret's value, not its id."""
     url: str = "https://graph.microsoft.com"
+    """Each [national cloud](https://learn.microsoft.com/graph/deployments) has its own."""
     login_url: str = "https://login.microsoftonline.com"
+    """The address of the login. Change it together with `url`."""
 
     def login(self) -> Request:
         return Request(

@@ -11,16 +11,21 @@ from tidings.kit.settings import SettingsError
 
 
 class EmailDomainConfig(DomainConfig, frozen=True, kw_only=True):
-    """A table `[domains."shop.example"]` in the providers file: a domain that emails can come from.
+    """A table `[domains."shop.example"]`: a domain that emails can come from.
 
-    Without a `dkim_key_file`, Tidings does not sign the emails. Without a `bounce_domain`, their bounces go
-    to that of the settings.
+    A file can consist of such tables alone. Emails then go through the SMTP server in the settings.
     """
 
     dkim_key_file: str | None = None
+    """The private key (PEM, RSA or Ed25519). Without it, Tidings does not sign the emails. Prefer RSA with
+    2048 bits, because some receivers do not check Ed25519. Several domains can use the same file.
+    """
     dkim_selector: str = "tidings"
+    """The DNS selector of the public key."""
     dkim_domain: str | None = None
+    """The domain that signs, if it is not this one."""
     bounce_domain: str | None = None
+    """Replaces `TIDINGS_EMAIL_BOUNCE_DOMAIN`. Its MX record points to the same bounce mailbox."""
 
 
 @dataclass(frozen=True, slots=True)

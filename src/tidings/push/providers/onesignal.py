@@ -42,8 +42,11 @@ class OneSignalConfig(ProviderConfig, frozen=True, kw_only=True, tag="onesignal"
     status_page: ClassVar[str | None] = "https://status.onesignal.com"
 
     app_id: Annotated[str, Meta(min_length=1, max_length=100)]
+    """The id of your app at OneSignal."""
     api_key: Secret
+    """The app's API key."""
     url: Url = "https://api.onesignal.com"
+    """The address of the API."""
 
 
 class OneSignalProvider(HttpPushProvider):

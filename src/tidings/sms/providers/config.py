@@ -19,17 +19,20 @@ AdvertisingSender = Annotated[
 
 
 class SmsProviderFields(ProviderConfig, frozen=True, kw_only=True):
-    """The fields of `[providers.NAME]` that every kind has.
-
-    `from` is what phones show as the sender: `"+15551234567"`, or one for each country, as in
-    `{US = "+15551234567", default = "Example"}`. `advertising_from` lists your senders that never send
-    required categories, so that a STOP to one of them does not stop one-time codes. `marketing_from` is
-    such a sender, and replaces `from` in the category `marketing`.
-    """
+    """The further fields that every SMS provider has."""
 
     from_: SmsOrigin | SmsOrigins = msgspec.field(default_factory=dict, name="from")
+    """The number or name that phones show: `"+15551234567"`, or one for each country, as in `{US =
+    "+15551234567", default = "Example"}`.
+    """
     marketing_from: SmsOrigin | SmsOrigins = {}
+    """Replaces `from` in the category `marketing`. Its senders count as `advertising_from`, unless `from`
+    contains them too. Twilio's `messaging_service_sid` does not apply to them.
+    """
     advertising_from: list[AdvertisingSender] = []
+    """Your numbers, names, AWS pools or Twilio messaging services that never send required categories, so
+    that a STOP to one of them does not stop one-time codes. This field selects no sender.
+    """
 
     @property
     def origins(self) -> SmsOrigins:

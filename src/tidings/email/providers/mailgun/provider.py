@@ -28,18 +28,22 @@ _REFUSALS = {HTTPStatus.BAD_REQUEST, HTTPStatus.FORBIDDEN, _RECIPIENT_LIMIT}
 
 
 class Mailgun(Provider[Email]):
-    """Sends MIME, so that our `Message-ID`, content ids of images and DKIM signature stay unchanged.
+    """Mailgun. A provider belongs to one domain, so write one for each.
 
-    The other endpoint, with one field per part, names inline images after their files. Accounts in Europe use
-    the url https://api.eu.mailgun.net.
+    It sends MIME, so that our `Message-ID`, content ids of images and DKIM signature stay unchanged. The
+    other endpoint, with one field per part, names inline images after their files.
     """
 
     status_page = "https://status.mailgun.com"
 
     domain: str
+    """Your sending domain at Mailgun."""
     api_key: Secret
+    """A domain sending key is enough."""
     url: str = "https://api.mailgun.net"
+    """For a domain in Europe, `https://api.eu.mailgun.net`."""
     webhook_signing_key: Secret | None = None
+    """The HTTP webhook signing key of the account."""
 
     def request(self, email: Email) -> Request:
         boundary = f"=_form_{email.id}"

@@ -50,16 +50,24 @@ _LEFT_OUT = re.compile(r"inactive addresses: (?P<addresses>.+?)(\. |\.?$)", re.D
 
 
 class PostmarkConfig(ProviderConfig, frozen=True, kw_only=True, tag="postmark"):
-    """Postmark. Its events are not signed; a user and a password in the webhook's URL protect them."""
+    """Postmark. Its events are not signed, so a user and a password in the webhook's URL protect them."""
 
     status_page: ClassVar[str | None] = "https://status.postmarkapp.com"
 
     server_token: Secret
+    """The server's token, not the account's."""
     message_stream: str = "outbound"
+    """For bulk emails, add another provider with a broadcast stream."""
     url: Url = "https://api.postmarkapp.com"
+    """The address of the API."""
     webhook_username: str | None = None
+    """The user in the webhook's URL."""
     webhook_password: Secret | None = None
+    """The password in the webhook's URL."""
     batches: bool = False
+    """Sends many bulk emails in one request. Postmark has no idempotency keys, so one lost response or 5xx
+    leaves a whole batch in doubt.
+    """
 
 
 class PostmarkProvider(BatchEmailProvider):

@@ -45,14 +45,20 @@ _EXTENSION = re.compile(r"\.[0-9]*[a-z][a-z0-9]*$", re.IGNORECASE)
 
 
 class ResendConfig(ProviderConfig, frozen=True, kw_only=True, tag="resend"):
-    """Resend. `webhook_secret` belongs to the webhook's endpoint, and begins with whsec_."""
+    """Resend, which recognises a repeated request for 24 hours."""
 
     status_page: ClassVar[str | None] = "https://resend-status.com"
 
     api_key: Secret
+    """A key with sending access is enough."""
     url: Url = "https://api.resend.com"
+    """The address of the API."""
     webhook_secret: Secret | None = None
+    """The signing secret of the webhook's endpoint, which begins with `whsec_`."""
     batches: bool = True
+    """Sends many bulk emails in one request. If its response is lost, Resend gets the same batch again for up
+    to 10 minutes. Meanwhile, a cancellation or an opt-out takes no email out of the batch.
+    """
 
 
 class _Invalid(msgspec.Struct):

@@ -39,13 +39,16 @@ _BYPASS_FILTERS = {
 
 
 class SendGridConfig(ProviderConfig, frozen=True, kw_only=True, tag="sendgrid"):
-    """Twilio SendGrid, v3 mail send. `webhook_public_key` verifies its signed events (base64 DER)."""
+    """Twilio SendGrid, v3 mail send."""
 
     status_page: ClassVar[str | None] = "https://status.twilio.com"
 
     api_key: Secret
+    """A key with the permission Mail Send."""
     url: Url = "https://api.sendgrid.com"
+    """For a subuser in Europe, `https://api.eu.sendgrid.com`."""
     webhook_public_key: str | None = None
+    """The verification key of the signed Event Webhook (base64 DER)."""
 
 
 class SendGridProvider(HttpEmailProvider):

@@ -56,22 +56,33 @@ https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazonse
 
 
 class SesConfig(ProviderConfig, frozen=True, kw_only=True, tag="ses"):
-    """Amazon SES, API v2. Its events arrive through the SNS topic `topic_arn`.
-
-    `url` and `certificate_url_prefix` are for simulators. By default, they are Amazon's own addresses.
-    """
+    """Amazon SES, API v2."""
 
     status_page: ClassVar[str | None] = "https://health.aws.amazon.com/health/status"
 
     region: Annotated[str, Meta(pattern=r"^[a-z0-9-]+$")]
+    """The AWS region, such as `eu-west-1`."""
     credentials: CredentialSource | None = None
+    """A source of temporary keys, instead of a fixed key. It needs the extra `aws`, which the image contains.
+    `web_identity` is the role of a service account in EKS, and needs access to STS. `container` is the role
+    of an ECS task, or EKS Pod Identity. `instance_profile` is the role of the EC2 instance. `environment`
+    reads `AWS_ACCESS_KEY_ID` and its siblings, which cannot be renewed. `auto` takes the first source that is
+    set up, including `~/.aws`, so a pod without a role can get its node's role.
+    """
     access_key_id: Secret | None = None
+    """The id of a fixed key."""
     secret_access_key: Secret | None = None
+    """The secret of that key."""
     session_token: Secret | None = None
+    """The token of that key, if it is temporary."""
     configuration_set: str | None = None
+    """The configuration set that publishes events to the SNS topic."""
     url: Url | None = None
+    """Another address of the API, such as the simulator's."""
     topic_arn: str | None = None
+    """The SNS topic with the events. It turns on the webhook, which accepts no other topic."""
     certificate_url_prefix: Url | None = None
+    """The address of the certificates that sign events. It is only for a simulator."""
 
     def __post_init__(self) -> None:
         """Check that there is either a key or a source of keys."""

@@ -32,20 +32,22 @@ _NOTHING = b'{"aps":{"content-available":1}}'
 
 
 class ApnsConfig(ProviderConfig, frozen=True, kw_only=True, tag="apns"):
-    """Apple Push Notification service, with a signing key (.p8) of your team.
-
-    `topic` is the app's bundle id. Tokens of builds that Xcode installs belong to the `development`
-    environment, all others to `production`. `url` is for a simulator.
-    """
+    """Apple Push Notification service."""
 
     status_page: ClassVar[str | None] = "https://developer.apple.com/system-status/"
 
     key_file: Annotated[str, Meta(min_length=1)]
+    """A signing key (.p8) of your team."""
     key_id: Annotated[str, Meta(pattern=r"^[A-Z0-9]{10}$")]
+    """The id of that key."""
     team_id: Annotated[str, Meta(pattern=r"^[A-Z0-9]{10}$")]
+    """The id of your team at Apple."""
     topic: Annotated[str, Meta(min_length=1, max_length=255)]
+    """The app's bundle id."""
     environment: Literal["production", "development"] = "production"
+    """`development` is for builds that Xcode installs, whose tokens are invalid in production."""
     url: Url | None = None
+    """Another address of the API, such as the simulator's."""
 
 
 class ApnsProvider(PushProvider):

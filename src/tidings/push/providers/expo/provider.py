@@ -43,12 +43,14 @@ _LEVEL = {"high": "time-sensitive", "low": "passive", "very-low": "passive"}
 
 
 class ExpoConfig(ProviderConfig, frozen=True, kw_only=True, tag="expo"):
-    """Expo's push service. You need an access token if enhanced security is turned on for the project."""
+    """Expo's push service."""
 
     status_page: ClassVar[str | None] = "https://status.expo.dev"
 
     access_token: Secret | None = None
+    """Only needed if enhanced push security is turned on for the project."""
     url: Url = "https://exp.host"
+    """The address of the API."""
 
 
 class ExpoProvider(HttpPushProvider):

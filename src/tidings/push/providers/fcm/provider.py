@@ -33,18 +33,16 @@ _TRIAL = msgspec.json.encode(
 
 
 class FcmConfig(ProviderConfig, frozen=True, kw_only=True, tag="fcm"):
-    """Firebase Cloud Messaging, HTTP v1, with a service account's key file (JSON).
-
-    With `android_data_messages`, Android apps get only data, and show the notification themselves.
-
-    Google recommends waiting ten seconds or more for a response.
-    """
+    """Firebase Cloud Messaging, HTTP v1. Google recommends waiting ten seconds or more for a response."""
 
     status_page: ClassVar[str | None] = "https://status.firebase.google.com"
 
     credentials_file: Annotated[str, Meta(min_length=1)]
+    """The key of a service account (JSON)."""
     android_data_messages: bool = False
+    """Android apps get only data, and show the notification themselves."""
     url: Url = "https://fcm.googleapis.com"
+    """The address of the API."""
 
 
 class _Sent(msgspec.Struct):

@@ -64,15 +64,14 @@ def payload(outbound: OutboundPush, report_url: ReportUrl | None = None) -> byte
 
 
 class WebPushConfig(ProviderConfig, frozen=True, kw_only=True, tag="webpush"):
-    """Web Push (RFC 8030), signed with a VAPID key from `tidings push keys`.
-
-    `subject` is your address for push services that have a complaint: a mailto: or https: address. Set the
-    key in `private_key` (base64url or PEM), or in a file with either format.
-    """
+    """Web Push (RFC 8030). This table replaces the built-in provider, so give it the same key."""
 
     subject: Annotated[str, Meta(pattern=r"^(mailto:[^@\s]+@[^@\s]+|https://[^\s]+)$")]
+    """Your address for push services that have a complaint: a `mailto:` or `https:` address."""
     private_key: Secret | None = None
+    """The VAPID key from `tidings push keys`, in base64url or PEM."""
     private_key_file: str | None = None
+    """A file with the key, instead of `private_key`."""
 
 
 class WebPushProvider(PushProvider):

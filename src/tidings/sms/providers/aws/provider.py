@@ -32,37 +32,47 @@ RegisteredId = Annotated[str, Meta(pattern=r"^\S{1,64}$")]
 
 
 class IndiaRegistration(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The ids under which a sender id and its texts are registered in India (DLT).
-
-    `template_ids` maps the ids of our templates to the registered ones.
-    """
+    """The ids under which a sender id and its texts are registered in India (DLT)."""
 
     entity_id: RegisteredId
+    """The id of your organisation."""
     template_ids: Annotated[dict[str, RegisteredId], Meta(min_length=1)]
+    """The registered id for each of your templates or `inline-content`, as in `{shipped = "1207…"}`. Other
+    templates get neither id.
+    """
 
 
 class AwsSmsConfig(SmsProviderFields, frozen=True, kw_only=True, tag="aws"):
-    """AWS End User Messaging. `from` can be a phone number, a sender id, or the id of a pool.
-
-    Its events and the replies from phones arrive through the SNS topic `topic_arn`. `max_price` is in US
-    dollars for each text message. `url` and `certificate_url_prefix` are for simulators.
-    """
+    """AWS End User Messaging. `from` can be a phone number, a sender id, or the id of a pool."""
 
     status_page: ClassVar[str | None] = "https://health.aws.amazon.com/health/status"
 
     region: Annotated[str, Meta(pattern=r"^[a-z0-9-]+$")]
+    """As for the email provider `ses`."""
     credentials: CredentialSource | None = None
+    """As for the email provider `ses`."""
     access_key_id: Secret | None = None
+    """As for the email provider `ses`."""
     secret_access_key: Secret | None = None
+    """As for the email provider `ses`."""
     session_token: Secret | None = None
+    """As for the email provider `ses`."""
     configuration_set: str | None = None
+    """As for the email provider `ses`."""
     protect_configuration: str | None = None
+    """AWS's protect configuration, which blocks countries."""
     message_type: Literal["TRANSACTIONAL", "PROMOTIONAL"] | None = None
+    """Replaces the type of your number."""
     max_price: Annotated[float, Meta(ge=0.00001, lt=100)] | None = None
+    """The highest price of one text message, in US dollars."""
     india: IndiaRegistration | None = None
+    """The ids that India requires."""
     url: Url | None = None
+    """As for the email provider `ses`."""
     topic_arn: str | None = None
+    """The SNS topic with the events and the replies from phones. It turns on the webhook."""
     certificate_url_prefix: Url | None = None
+    """As for the email provider `ses`."""
 
     def __post_init__(self) -> None:
         """Check that there is either a key or a source of keys."""

@@ -30,18 +30,18 @@ class ResponseBody:
 
 
 class Condition(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A condition on a response. All fields that are set must apply.
-
-    `text` is a part of the body, in upper or lower case, and `pattern` is a regular expression that matches a
-    part of it. `field` is a location in the JSON, whose value must be one of `is`. If it contains `*`,
-    this applies to each of its values.
-    """
+    """A condition on a response. All fields that are set must apply."""
 
     status: Status | list[Status] | None = None
+    """The HTTP status, or a list."""
     text: Annotated[str, Meta(min_length=1)] | None = None
+    """A text that the body contains, in upper or lower case."""
     pattern: str | None = None
+    """A regular expression that matches a part of the body."""
     field: Path | None = None
+    """A location in the JSON. In `messages.*.status`, `*` stands for each element, and all must match."""
     is_: Value | list[Value] | None = msgspec.field(name="is", default=None)
+    """The value of `field`, or a list of allowed values."""
 
     def __post_init__(self) -> None:
         """Reject conditions that could never apply, or always.
@@ -76,10 +76,12 @@ class Condition(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields
 
 
 class ValueLocation(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The location of a value in a response: a `field` of its JSON, or the first group of a `pattern`."""
+    """The location of a value in a response."""
 
     field: Path | None = None
+    """A location in the JSON."""
     pattern: str | None = None
+    """A regular expression, whose first group is the value."""
 
     def __post_init__(self) -> None:
         """Check that there is exactly one way to find the value.

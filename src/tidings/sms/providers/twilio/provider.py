@@ -29,20 +29,22 @@ LONGEST_SECONDS: Final = 36_000
 
 
 class TwilioConfig(SmsProviderFields, frozen=True, kw_only=True, tag="twilio"):
-    """Twilio. It needs `from` or a `messaging_service_sid`, or both.
-
-    `auth_token` also verifies status callbacks. If there is an `api_key` with its secret, requests use these
-    instead of the `auth_token`.
-    """
+    """Twilio. It needs `from` or a `messaging_service_sid`, or both."""
 
     status_page: ClassVar[str | None] = "https://status.twilio.com"
 
     account_sid: Annotated[str, Meta(pattern=r"^AC[0-9a-fA-F]{32}$")]
+    """The id of your account, which begins with `AC`."""
     auth_token: Secret
+    """The account's token, which also verifies status callbacks."""
     api_key: Secret | None = None
+    """An API key, with which Tidings sends instead of the `auth_token`."""
     api_key_secret: Secret | None = None
+    """The secret of that key."""
     messaging_service_sid: Annotated[str, Meta(pattern=r"^MG[0-9a-fA-F]{32}$")] | None = None
+    """A messaging service, which selects the sender."""
     url: Url = "https://api.twilio.com"
+    """The address of the API."""
 
     def __post_init__(self) -> None:
         """Check fields that depend on each other.
