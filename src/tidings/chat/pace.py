@@ -1,4 +1,8 @@
-"""Limits the rate of each destination, and pauses one that fails. Other destinations are not affected."""
+"""Limits the rate of each destination, and pauses one that fails. Other destinations are not affected.
+
+Each destination has its own limits and outages, and anyone can register one, so a provider's breaker and
+budget do not fit.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence

@@ -1,4 +1,7 @@
-"""Allowances that priorities share, such as a provider's daily budget, and the part that each may fill."""
+"""Allowances that priorities share, such as a provider's daily budget, and the part that each may fill.
+
+Priorities share one count, because separate counts would waste the part that a priority does not use.
+"""
 
 from collections.abc import Collection
 from datetime import datetime

@@ -1,4 +1,4 @@
-"""The names of queues and exchanges, and the routes between them (drawn in ARCHITECTURE.md)."""
+"""The names of queues and exchanges, and the routes between them (docs/design/queues.md)."""
 
 from collections.abc import Collection
 from typing import Annotated

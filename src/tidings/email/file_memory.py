@@ -2,6 +2,9 @@
 
 An email is admitted or parked before it requests any file, because a URL may work only once. An admitted
 email reserves bytes when its files turn out to be large, and waits for them in the worker.
+
+A backlog of large emails waits at the broker, because in the worker it would hold up every email behind it.
+Files are not spooled, because a container's only writable folder is in memory.
 """
 
 import asyncio

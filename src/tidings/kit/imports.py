@@ -1,4 +1,4 @@
-"""Keeps the imports at the start of a process short (docs/design/operation.md#the-start)."""
+"""Keeps the imports at the start of a process short, because they are most of its time."""
 
 import gc
 import sys

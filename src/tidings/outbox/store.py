@@ -1,4 +1,9 @@
-"""SQL on the application's table. No statement waits for a row that the application has locked."""
+"""SQL on the application's table. No statement waits for a row that the application has locked.
+
+Transactions commit in any order, so a cursor would skip rows. Each poll reads the start of an index
+instead. `LISTEN` would need a session, and logical replication a slot that fills the disk while the relay
+is down.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

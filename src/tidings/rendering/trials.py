@@ -2,6 +2,8 @@
 
 No user is invented. There are stand-ins only for links, and for names and addresses that are just printed. A
 template that reads anything else about a user is not tried.
+
+With an invented user, `labels[person.plan]` could fail although it works for the real one.
 """
 
 import re

@@ -1,6 +1,9 @@
 """When the details of users were last set, so that an older request undoes no newer change.
 
 A trigger notes the time of each change in `set_at`.
+
+Each detail has its own time, because a changed locale must not block a new address that waited in the
+outbox.
 """
 
 from collections.abc import Mapping

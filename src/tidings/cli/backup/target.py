@@ -1,4 +1,8 @@
-"""Checks that a restore harms nothing in the database and the folder that it is to fill."""
+"""Checks that a restore harms nothing in the database and the folder that it is to fill.
+
+A database that does not respond is not taken for lost. Production's database is also silent during a
+network fault, and its services would use the copy after their next start.
+"""
 
 from collections.abc import Mapping
 from pathlib import Path

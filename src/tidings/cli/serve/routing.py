@@ -1,4 +1,4 @@
-"""Passes each request on the public port to its service (docs/design/security.md)."""
+"""Passes each request on the public port to its service (docs/design/storage-and-security.md)."""
 
 import re
 from collections.abc import Mapping

@@ -1,4 +1,8 @@
-"""The ready-made templates on a server."""
+"""The ready-made templates on a server.
+
+Stored partials are never rewritten unasked. A working copy would take that for a colleague's edit, and its
+next push would fail.
+"""
 
 from importlib.resources import as_file, files
 

@@ -1,4 +1,11 @@
-"""Signing in and out."""
+"""Signing in and out.
+
+The cookie is `SameSite=Lax`, so that a link in a ticket opens its page. Any site can therefore make a
+browser open a page of the console, so no GET may change stored data.
+
+Sign-ins are not limited: a random key cannot be guessed, and a limit would let a stranger lock colleagues
+out.
+"""
 
 from typing import Any, Final
 from urllib.parse import unquote, urlsplit

@@ -1,6 +1,9 @@
 """Copies (cc, bcc) that a provider did not accept together with their message.
 
 The ledger's record of the message lists them. Each is then a send with its own claim, like a device.
+
+Copies are also sent in this way if the email has links that act for its user. Otherwise the reader of a
+copy could unsubscribe the main recipient.
 """
 
 from collections.abc import Container, Iterator, Mapping

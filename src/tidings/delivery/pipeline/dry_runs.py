@@ -1,4 +1,8 @@
-"""Dry runs: the pipeline up to the claim. Nothing is sent or counted."""
+"""Dry runs: the pipeline up to the claim. Nothing is sent or counted.
+
+A dry run bypasses the queue, where it would wait behind a backlog. A rejection is a part of its result,
+because an error would hide the steps before it.
+"""
 
 from dataclasses import dataclass
 from datetime import datetime, timedelta

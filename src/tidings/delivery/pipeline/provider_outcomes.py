@@ -1,4 +1,8 @@
-"""Turns the responses of providers into one outcome."""
+"""Turns the responses of providers into one outcome.
+
+A provider's rate limit uses up no attempt, because other messages are the cause. Instead, a message's
+pauses grow with the time that it has waited.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace

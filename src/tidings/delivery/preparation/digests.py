@@ -2,6 +2,9 @@
 
 A worker cannot create notifications. So it ends a digest that is out of date as `digested`, and a gateway
 builds other notifications from its events (gateway/sending/digests/following.py).
+
+A digest that may have arrived is never replaced, because a new id would defeat the ledger and the
+provider's idempotency key.
 """
 
 from collections.abc import Mapping

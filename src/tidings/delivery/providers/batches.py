@@ -1,4 +1,8 @@
-"""The common part of HTTP providers that accept several messages in one request."""
+"""The common part of HTTP providers that accept several messages in one request.
+
+A batch's idempotency key is random and not stored. To repeat the batch, another worker would need the same
+bytes, including the emails of users who have opted out since.
+"""
 
 import asyncio
 from abc import abstractmethod

@@ -48,7 +48,7 @@ create index notifications_of_tests on notifications (id desc) where (message ->
 
 -- No foreign key: a partition that others point at could not be dropped. Events are written for locked rows only.
 -- Numbers are given before commits, so among transactions they do not say which events are there already.
--- Transaction ids do, compared with a snapshot (docs/design.md, live events).
+-- Transaction ids do, compared with a snapshot (history/events/store.py).
 create sequence event_numbers;
 create table events (
     notification_id uuid not null,

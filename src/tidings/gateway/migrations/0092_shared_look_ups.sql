@@ -1,5 +1,5 @@
 -- Look-ups that several statements share. PostgreSQL inlines them: it plans each one as a part of the statement that
--- calls it, and computes a column only where that statement uses it (docs/design/storage.md#shared-sql).
+-- calls it, and computes a column only where that statement uses it (docs/design/foundations.md#sql-without-an-orm).
 -- Parameters are qualified with the name of their function, because a column of the same name would silently win.
 
 -- The chances that a notification reaches its user, as one row. `may_have_arrived`: an attempt had an unknown

@@ -1,4 +1,8 @@
-"""SQL that redacts personal data, in all tables that contain any."""
+"""SQL that redacts personal data, in all tables that contain any.
+
+Redaction remembers the id up to which it is done. An index on the remaining rows would slow down every
+accepted notification.
+"""
 
 from collections.abc import Sequence
 from datetime import datetime

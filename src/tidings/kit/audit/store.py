@@ -1,6 +1,9 @@
 """SQL for audit logs. The table is append-only: PostgreSQL rejects updates and deletions.
 
 Only the owner of the table can delete expired entries, and the log records that.
+
+Deleting turns the trigger off inside one transaction. If the trigger allowed old rows, any statement with
+the right condition could delete them.
 """
 
 from collections.abc import Mapping, Sequence

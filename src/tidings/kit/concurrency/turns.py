@@ -1,4 +1,7 @@
-"""Lets large bodies take turns in the memory of a process (docs/design/accepting.md#large-bodies)."""
+"""Lets large bodies take turns in the memory of a process.
+
+A container's temporary files are in memory too, so spooling would not help.
+"""
 
 import asyncio
 from contextlib import AbstractAsyncContextManager, nullcontext

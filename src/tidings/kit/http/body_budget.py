@@ -1,4 +1,4 @@
-"""Limits the memory for all bodies of callers without a credential together (docs/design/security.md)."""
+"""Limits the memory for all bodies of callers without a credential together."""
 
 from statistics import fmean
 from typing import Protocol

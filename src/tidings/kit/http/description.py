@@ -1,4 +1,8 @@
-"""Serves a service's OpenAPI description, for programs and for people."""
+"""Serves a service's OpenAPI description, for programs and for people.
+
+The page is one HTML file that works without the Internet. Swagger UI and similar tools load from a CDN, or
+would add a megabyte of JavaScript to watch for advisories.
+"""
 
 import tomllib
 from collections.abc import Callable, Mapping

@@ -1,1 +1,1 @@
-"""Keeps two installations from sharing a Redis or a broker (docs/design/operation.md)."""
+"""Keeps two installations from sharing a Redis or a broker (docs/design/storage-and-security.md)."""

@@ -1,4 +1,9 @@
-"""Decides whether a service may use its Redis and its broker. Each is marked with its installation's ids."""
+"""Decides whether a service may use its Redis and its broker. Each is marked with its installation's ids.
+
+The ids are random and stored in the database. An id from the secrets would be copied with them, and one
+from PostgreSQL's address would change with a move. The marks never expire, or staging would take
+production's queues during a long maintenance.
+"""
 
 from contextvars import ContextVar
 from enum import StrEnum

@@ -2,7 +2,10 @@
 
 If a commit's wait for the synchronous standby is interrupted, its rows become visible on the primary alone.
 A retry then finds its work done, writes nothing, and would wait for nothing. The barrier is an empty commit.
-A standby receives commits in order, so it then has all earlier ones (docs/design/operation.md).
+A standby receives commits in order, so it then has all earlier ones.
+
+The commit locks a row. `pg_logical_emit_message` would work too, but an administrator can revoke it, and
+its messages reach the consumers of logical replication.
 """
 
 from collections.abc import Awaitable, Callable, Sequence

@@ -1,4 +1,8 @@
-"""A pool of Redis connections that stays small, because the cheapest plans only allow 20 clients."""
+"""A pool of Redis connections that stays small, because the cheapest plans only allow 20 clients.
+
+It grows while calls wait. With a small fixed size, calls would time out in a burst, and limits would then
+not count.
+"""
 
 import asyncio
 from collections import deque

@@ -1,4 +1,8 @@
-"""Measures delays of the event loop, and logs their causes."""
+"""Measures delays of the event loop, and logs their causes.
+
+A signal finds the cause. A separate thread would not see the blocked code's ids, and asyncio's debug mode
+would slow down each callback.
+"""
 
 import asyncio
 import signal

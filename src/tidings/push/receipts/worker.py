@@ -3,6 +3,8 @@
 After a positive receipt, a push stays `sent`: Apple's or Google's push service has accepted it, which is also
 the meaning of `sent` if they are called directly. After a negative one, it is `bounced`, if no other device
 has it.
+
+A ticket waits for its receipt in the broker, so this service needs no table, and a restart loses none.
 """
 
 import asyncio

@@ -1,4 +1,8 @@
-"""Warnings about a version that protects its recipients less than the version that it replaces."""
+"""Warnings about a version that protects its recipients less than the version that it replaces.
+
+No variable becomes secret because of its name. That would delete values that someone needs, and miss those
+in other languages.
+"""
 
 from collections.abc import Iterator
 from typing import Final

@@ -1,6 +1,11 @@
 """Pauses the contact cache in all processes, through PostgreSQL, while Redis may have outdated contacts.
 
-docs/design/users-and-templates.md#contact-cache explains the pause, the generation and the lease.
+Workers read Redis only for a second after this service has allowed it, which is their lease. A change is
+confirmed when all earlier leases have expired.
+
+Each cached contact begins with a random text, the generation, and only counts while Redis has the same one.
+A reader that finds a restarted or replaced server deletes the generation, because that server may have
+older data.
 """
 
 import asyncio

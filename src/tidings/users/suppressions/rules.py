@@ -1,4 +1,8 @@
-"""Decides which entries the suppression list accepts, and how long they last."""
+"""Decides which entries the suppression list accepts, and how long they last.
+
+A complaint about an optional category stops no required one. Otherwise a customer who books years later
+would miss every receipt without knowing why.
+"""
 
 from collections.abc import Callable, Collection
 from datetime import timedelta

@@ -1,4 +1,9 @@
-"""The server's memory of the last push. With it, a fresh checkout can tell which side has changed."""
+"""The server's memory of the last push. With it, a fresh checkout can tell which side has changed.
+
+If both have changed, a fresh checkout wins with a warning, because a failing push would stop deployments.
+The hash cannot replace `.synced.json`: it does not tell a revert from a working copy that is behind a
+colleague's push.
+"""
 
 import re
 from collections.abc import Mapping

@@ -1,4 +1,8 @@
-"""Counts requests in Redis for all gateways. Concurrent requests share one round trip."""
+"""Counts requests in Redis for all gateways. Concurrent requests share one round trip.
+
+One script checks all their limits, where the library `limits` would make two calls for each limit. The
+windows slide, because a token bucket would let twice the quota through within one window.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Sequence

@@ -1,4 +1,9 @@
-"""SQL that reads events of notifications in the order in which they were committed."""
+"""SQL that reads events of notifications in the order in which they were committed.
+
+Sequence numbers are assigned before commits, so a reader who asks for everything after 57 can miss a 56
+that commits later. Events are therefore ordered by their transaction first, and only read up to the oldest
+transaction that still runs. A transaction that writes for minutes delays the feed for as long.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

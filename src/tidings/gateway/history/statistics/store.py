@@ -1,4 +1,8 @@
-"""SQL for the counts by hour. A trigger writes them (migrations/0015_outcomes.sql)."""
+"""SQL for the counts by hour. A trigger writes them (migrations/0015_outcomes.sql).
+
+With a trigger, the counts agree with the table whichever code changes it, and no request has to count
+notifications.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

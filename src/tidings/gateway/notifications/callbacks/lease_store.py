@@ -1,4 +1,8 @@
-"""SQL for posting callbacks: leasing endpoints, reading their due events, and storing the results."""
+"""SQL for posting callbacks: leasing endpoints, reading their due events, and storing the results.
+
+A gateway leases an endpoint, and not single events. So one process sees all its open requests and response
+times, and can set its limit alone.
+"""
 
 from collections import defaultdict
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence

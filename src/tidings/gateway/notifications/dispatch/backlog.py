@@ -3,6 +3,10 @@
 A source is what one API key sends with one template and sender. It has a window: only so many of its
 notifications wait at the broker. The others wait in the table. A backlog only remembers their order, so
 losing it loses nothing.
+
+Progress is read from the states in the table. The length of the queue would not show it, because workers
+take many messages ahead. A parked notification leaves its window, or one slow destination would stop its
+whole source.
 """
 
 from collections import OrderedDict, deque

@@ -1,6 +1,9 @@
 """Keeps a fallback back if Tidings itself was late with the first notification, or is late with its reports.
 
 Only this process's view of the queues is kept in memory. After a restart, fallbacks wait a little longer.
+
+A first notification that is still in the table only holds its fallback back while its queue moves.
+Otherwise a channel without workers would block its own fallbacks.
 """
 
 from collections.abc import Sequence

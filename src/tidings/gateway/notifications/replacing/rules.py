@@ -1,4 +1,11 @@
-"""Decides what a request with a `replace_key` does for each recipient (docs/reference/replacing.md)."""
+"""Decides what a request with a `replace_key` does for each recipient (docs/reference/replacing.md).
+
+A booking that moves back looks like a late retry, and only a time can tell them apart. So the last request
+wins unless it has a `written_at`.
+
+A caller who can read and cancel all notifications also replaces those of other API keys. Otherwise a new
+key would double every reminder.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence

@@ -1,4 +1,8 @@
-"""SQL for business keys: of the notifications with one `dedupe_key`, each user only gets the first."""
+"""SQL for business keys: of the notifications with one `dedupe_key`, each user only gets the first.
+
+They are kept apart from idempotency keys, because they last for a different time, and a different body is
+not a conflict.
+"""
 
 from collections.abc import Sequence
 from datetime import datetime

@@ -2,6 +2,8 @@
 
 Each file is stored as soon as it has arrived, before its notification. So a batch never holds all its files
 in memory, and its notifications share a file that has the same link.
+
+A retry joins the downloads of its first attempt, because a link may work only once.
 """
 
 import asyncio

@@ -1,4 +1,8 @@
-"""When a notification and its fallback are sent, and when they expire: all times of a request."""
+"""When a notification and its fallback are sent, and when they expire: all times of a request.
+
+A template's `expires_after` becomes an ordinary `expires_at` here, so later steps know one kind of expiry.
+If that time is already over, the request is still accepted, because its caller made no mistake.
+"""
 
 from collections.abc import Awaitable, Callable, Sequence
 from datetime import UTC, datetime, timedelta, tzinfo

@@ -1,4 +1,8 @@
-"""Blocks the sends of notifications that a request replaces, inside the transaction of that request."""
+"""Blocks the sends of notifications that a request replaces, inside the transaction of that request.
+
+A mark in the ledger after the commit could let both notifications leave. If Redis cannot decide, the
+request is still accepted: a lost reminder is worse than an outdated one.
+"""
 
 from collections.abc import Sequence
 from uuid import UUID

@@ -1,4 +1,8 @@
-"""Closes digests that are due. One transaction stores each digest and ends its events."""
+"""Closes digests that are due. One transaction stores each digest and ends its events.
+
+During quiet hours, the events stay in the table until those hours end. A digest that waited in the broker
+would be out of reach of mutes, cancels and reads all night.
+"""
 
 from collections import defaultdict
 from collections.abc import Container, Iterable, Mapping, Sequence

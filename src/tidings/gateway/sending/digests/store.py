@@ -1,4 +1,9 @@
-"""SQL for held notifications: finds and locks them, and releases or reschedules them."""
+"""SQL for held notifications: finds and locks them, and releases or reschedules them.
+
+A held event is a `scheduled` row with a `digest_key`, whose `dispatch_at` equals its `send_at`. A sweeper
+changes `dispatch_at` under the row's lock before it publishes, so a row is either swept or digested. The
+advisory lock on a key keeps two gateways from splitting its events.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence

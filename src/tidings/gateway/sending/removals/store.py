@@ -1,4 +1,8 @@
-"""SQL for removed followers, and for the notifications and digests that wait for them."""
+"""SQL for removed followers, and for the notifications and digests that wait for them.
+
+A replay can come weeks after a removal, so `past_removals` keeps each one. Marking the removed events
+instead would make each removal read its users' whole history.
+"""
 
 from collections.abc import Collection
 from dataclasses import astuple, dataclass

@@ -3,6 +3,10 @@
 Rules are evaluated in local time, so that nine in the morning stays nine in the morning. Each result is then
 converted to UTC. The exception are hourly rules that name no hours of the day. They count elapsed hours,
 because that is what durations in hours mean in the standard (section 3.3.6).
+
+`python-dateutil` is not used, because it searches up to the year 9999 and cannot be stopped, so a rule for
+30 February would block the event loop. Unlike the standard, a time that the clock skips occurs when the
+clock jumps, as for quiet hours.
 """
 
 from calendar import monthrange

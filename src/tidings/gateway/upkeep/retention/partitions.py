@@ -1,4 +1,9 @@
-"""SQL for partitions: creating those of the coming weeks, listing and dropping."""
+"""SQL for partitions: creating those of the coming weeks, listing and dropping.
+
+A drop does not read its week. The few rows that must stay are locked and copied to a new table while
+requests continue, so the exclusive lock only covers a second search and the exchange of the tables. In the
+default partition, these rows would slow down the creation of each new week.
+"""
 
 import asyncio
 from collections.abc import Iterator, Sequence

@@ -2,6 +2,9 @@
 
 Each delay has its own waiting queue, because messages expire only at the head of a queue. RabbitMQ 3.10 to
 4.x accept all the arguments; they cannot change once a queue exists.
+
+Other delays are combined from these: a message goes to the longest wait that fits its `x-not-before`, and
+on to the next if it comes out early.
 """
 
 from bisect import bisect_right

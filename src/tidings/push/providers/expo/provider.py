@@ -2,6 +2,9 @@
 
 A ticket means that Expo accepted a push. The response from Apple or Google is in its receipt.
 Source: https://docs.expo.dev/push-notifications/sending-notifications/
+
+Pushes are not batched: Expo limits pushes instead of requests, has no idempotency keys, and rejects a whole
+request if one token belongs to another project.
 """
 
 import re

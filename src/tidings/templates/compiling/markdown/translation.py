@@ -2,6 +2,9 @@
 
 The parser sees a word in place of each tag, so values are never read as Markdown. Each tag stays on its
 line, so that an error about the HTML names the line of the Markdown.
+
+HTML in the source is text, because writers type `<your name>` more often than elements, and one open
+element would break the layout.
 """
 
 import re

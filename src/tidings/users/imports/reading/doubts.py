@@ -1,6 +1,8 @@
 """Finds columns and keys that may mark who wants no messages, in a way that Tidings cannot be sure of.
 
 A file with such a doubt is refused. The fault lists each choice that settles it.
+
+A warning would come too late: no import removes an opt-out, and no email can be recalled.
 """
 
 import re
