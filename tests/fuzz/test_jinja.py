@@ -1,4 +1,4 @@
-"""Ordinary templates render as in Jinja2. docs/reference/template-language.md lists the differences."""
+"""Ordinary templates render as in Jinja2. docs/template-language.md has the main differences."""
 
 from html import unescape
 

@@ -34,7 +34,7 @@ async def test_cancelling_as_in_the_manual(outbox, installation):
     by_id = await api.post(CANCEL, json={"request_ids": [f"outbox-{row}"]}, headers=headers)
     assert by_id.json()["unknown"] == [f"outbox-{row}"]
 
-    [printed] = [one.text for one in blocks(ROOT / "docs/reference/outbox.md") if "outbox-<id>" in one.text]
+    [printed] = [one.text for one in blocks(ROOT / "docs/outbox.md") if "outbox-<id>" in one.text]
     answer = await api.post(CANCEL, json=json.loads(printed.replace("<id>", str(row))), headers=headers)
     assert (answer.json()["refused"], answer.json()["left"]) == (0, 0), answer.text
 

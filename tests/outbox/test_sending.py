@@ -153,7 +153,7 @@ async def test_corrected_row(outbox):
 
 async def test_correction_in_the_manual(outbox):
     """The manual's `update` leaves nothing of the rejection in a row that waits."""
-    page = (Path(__file__).parents[2] / "docs/reference/outbox.md").read_text()
+    page = (Path(__file__).parents[2] / "docs/outbox.md").read_text()
     [changes] = re.findall(r"`update tidings_outbox set request = …(.*?)where", page, re.DOTALL)
     row = await outbox.add(welcome(variables={}))
     await outbox.run("send")

@@ -1,4 +1,4 @@
-"""The stories for the table in docs/reference/waiting.md: each way to wait against each change."""
+"""The stories for the table in waiting.md: each way to wait against each change."""
 
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -10,7 +10,7 @@ from stories.steps.sending import Broadcast, Outbox, Schedule, Send
 from stories.steps.step import Step, Until
 from stories.story import Story
 
-PAGE = Path(__file__).parents[2] / "docs/reference/waiting.md"
+PAGE = Path(__file__).with_name("waiting.md")
 TOPIC = "acme/page"
 
 

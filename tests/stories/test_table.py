@@ -1,4 +1,4 @@
-"""The table in docs/reference/waiting.md says the same as the model. `test_stories.py` plays its cells."""
+"""The table in waiting.md says the same as the model. `test_stories.py` plays its cells."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""When events are held, and which digests they become (docs/reference/digests.md)."""
+"""When events are held, and which digests they become (docs/digests.md)."""
 
 from collections import defaultdict
 from collections.abc import Callable

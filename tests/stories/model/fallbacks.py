@@ -1,4 +1,4 @@
-"""When a fallback is sent, and when it is not needed (docs/reference/sending.md, "Fallback")."""
+"""When a fallback is sent, and when it is not needed (docs/sending.md, "Fallback")."""
 
 from stories.model import digests
 from stories.model.promise import Message, State

@@ -184,7 +184,7 @@ def verdict(message: Message, consent: Consent, now: float) -> State:
 
 
 def copy_is_sent(message: Message, consent: Consent, now: float) -> bool:
-    """Whether the copy of an email that is sent arrives too (docs/reference/email-messages.md, "Copies")."""
+    """Whether the copy of an email that is sent arrives too (docs/sending.md, "Email options")."""
     if message.copy is None or consent.suppressions.stopping(message.copy, now, required=message.required):
         return False
     return message.required or not consent.has_refused({message.copy}, "email", message.category)

@@ -1,4 +1,4 @@
-"""What a request with a `replace_key` does for one recipient (docs/reference/replacing.md)."""
+"""What a request with a `replace_key` does for one recipient (docs/cancelling.md)."""
 
 from stories.model.identity import find_guest
 from stories.model.people import User

@@ -190,7 +190,7 @@ class Repeat(Action):
 
 
 def _send_again(world: World, message: Message, *, to_current_address: bool | None) -> None:
-    """The row for dead letters in docs/reference/waiting.md."""
+    """The row for dead letters in tests/stories/waiting.md."""
     events = [event for event in message.events if not event.removed]
     broadcast = world.broadcasts.get(message.name)
     is_gone = message.events and (not events or message.state is State.REPLACED)

@@ -1,4 +1,4 @@
-"""Steps for requests with a `replace_key`: retries, races and cancellations (docs/reference/replacing.md)."""
+"""Steps for requests with a `replace_key`: retries, races and cancellations (docs/cancelling.md)."""
 
 import asyncio
 from dataclasses import replace

@@ -146,7 +146,7 @@ class Send(Step):
         *,
         has_used_id: bool = False,
     ) -> None:
-        """Create the messages (recipients.md and idempotency.md in docs/reference).
+        """Create the messages (docs/sending.md, "Several users" and "Idempotency").
 
         `written` is the time of an outbox row. `has_used_id`: its `request_id` is still remembered.
         """
@@ -219,7 +219,7 @@ class Send(Step):
         )
 
     def _expiry(self, due: float, written: Written) -> float | None:
-        """The table in docs/reference/templates.md, "Expiry"."""
+        """The rule in docs/templates.md, "Expiry"."""
         if self.expires:
             return just_before(self.expires)
         return self.valid and self.valid + (due if self.at else written.time)
