@@ -1,4 +1,4 @@
-"""Decides what a request with a `replace_key` does for each recipient (docs/reference/replacing.md).
+"""Decides what a request with a `replace_key` does for each recipient (docs/cancelling.md).
 
 A booking that moves back looks like a late retry, and only a time can tell them apart. So the last request
 wins unless it has a `written_at`.
