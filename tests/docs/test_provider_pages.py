@@ -5,11 +5,12 @@ from pathlib import Path
 
 import pytest
 
-from docs.markdown import ROOT, blocks
+from docs.markdown import ROOT, blocks, table_rows
 from docs.providers_page import PAGE, providers_page
 from tidings.contracts.codes import Channel
 from tidings.delivery.providers_file import ProviderConfig, read_providers
 from tidings.email.providers.registry import EMAIL_KINDS
+from tidings.email.providers.smtp.presets import PRESETS
 from tidings.email.senders.domains import EmailDomainConfig
 from tidings.push.providers.registry import PUSH_KINDS
 from tidings.sms.providers.registry import SMS_KINDS
@@ -41,6 +42,19 @@ def test_page_of_fields_is_current() -> None:
 def test_file_of_the_guide_is_accepted(channel: str, tmp_path: Path) -> None:
     """The examples in a channel's guide make a valid providers file."""
     assert read_example(channel, f"{channel}.md", tmp_path).configs
+
+
+def test_each_email_provider_has_a_valid_example(tmp_path: Path) -> None:
+    """The pages on email show a table for each kind of provider, except the console."""
+    pages = ("email.md", "email-providers.md", "mail-servers.md")
+    shown = {type(one) for page in pages for one in read_example("email", page, tmp_path).configs.values()}
+    assert {kind_of(config) for config in EMAIL_KINDS.by_config.keys() - shown} == {"console"}
+
+
+def test_presets_with_reports_are_documented() -> None:
+    """The table of hosted relays lists every preset that describes reports."""
+    rows = table_rows(ROOT / "docs/email-providers.md", under="## Hosted SMTP relays")
+    assert {name for (name,) in rows} == {name for name, one in PRESETS.items() if "reports" in one.defaults}
 
 
 @pytest.mark.parametrize("channel", KINDS)

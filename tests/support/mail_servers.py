@@ -211,7 +211,7 @@ class Exim(MailServer):
 
     def _bounce_router(self) -> str:
         """The router from the manual."""
-        page = ROOT / "docs/reference/own-mail-server.md"
+        page = ROOT / "docs/mail-servers.md"
         (router,) = (one.text for one in blocks(page) if "manualroute" in one.text)
         return router.replace("bounces.example.com", BOUNCE_DOMAIN).replace("2526", str(self.bounce_port))
 

@@ -82,11 +82,17 @@ class ErrorOwner(StrEnum):
     """The side that has to act before a send can succeed. Retries, failover and suppression depend on it."""
 
     RECIPIENT = "recipient"
+    """The address is rejected, so the notification fails. An address that does not exist is suppressed."""
     CONTENT = "content"
+    """The message is rejected. It fails, unless the error says that another provider may accept it."""
     CREDENTIAL = "credential"
+    """Our key, account or sender is rejected. The next provider is tried, or the message waits."""
     THROTTLE = "throttle"
+    """A rate, a quota or a mailbox is at its limit. The message is sent later, or by the next provider."""
     OUTAGE = "outage"
+    """The provider is down. The next one is tried, and repeated outages open the circuit breaker."""
     AMBIGUOUS = "ambiguous"
+    """The message may have been sent, so `WhenAmbiguous` decides."""
 
 
 class WhenAmbiguous(StrEnum):

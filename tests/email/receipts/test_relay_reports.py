@@ -51,7 +51,7 @@ def configs(shared_simulator, tmp_path_factory):
     server = f'kind = "smtp"\nhost = "127.0.0.1"\nport = {shared_simulator.smtp_port}'
     tables = [f'[providers.{one}]\n{server}\npreset = "{one}"\nreports.secret = "{SECRET}"' for one in RELAYS]
     tables.append(f'[providers.plain]\n{server}\npreset = "brevo"')
-    examples = [one.text for one in blocks(ROOT / "docs/reference/relay-reports.md") if one.info == "toml"]
+    examples = [one.text for one in blocks(ROOT / "docs/email-providers.md") if one.info == "toml"]
     return read_configs(tmp_path_factory.mktemp("relays"), "\n".join([*tables, examples[-1]]))
 
 

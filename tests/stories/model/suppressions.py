@@ -1,4 +1,4 @@
-"""The suppression list, and the emails that it lets through (docs/reference/bounces.md)."""
+"""The suppression list, and the emails that it lets through (docs/bounces.md)."""
 
 import math
 from dataclasses import dataclass, field

@@ -1,4 +1,4 @@
-"""Steps in which the email provider reports what has become of an email (docs/reference/bounces.md)."""
+"""Steps in which the email provider reports what has become of an email (docs/bounces.md)."""
 
 from stories.model import identity
 from stories.model.people import Place

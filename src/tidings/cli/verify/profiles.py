@@ -1,4 +1,10 @@
-"""The test addresses of providers, and their names for events. docs/reference/verify.md has the sources."""
+"""The test addresses of providers, and their names for events.
+
+No address is invented for a bounce, because a real bounce counts against the sender's reputation. Sources:
+https://docs.aws.amazon.com/ses/latest/dg/send-an-email-from-console.html,
+https://resend.com/docs/dashboard/emails/send-test-emails and
+https://postmarkapp.com/support/article/1239-how-to-test-bounces
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
