@@ -2,7 +2,15 @@
 
 import asyncio
 
-from docs import asyncapi_page, commands_page, openapi_page, providers_page, settings_page, warnings_page
+from docs import (
+    asyncapi_page,
+    commands_page,
+    openapi_page,
+    plugins_page,
+    providers_page,
+    settings_page,
+    warnings_page,
+)
 from docs.api_pages import api_pages
 from docs.client_readmes import client_readmes
 from docs.release import versioned_files
@@ -15,6 +23,7 @@ if __name__ == "__main__":
     settings_page.PAGE.write_text(settings_page.settings_page(), "utf-8")
     providers_page.PAGE.write_text(providers_page.providers_page(), "utf-8")
     warnings_page.PAGE.write_text(warnings_page.warnings_page(), "utf-8")
+    plugins_page.PAGE.write_text(plugins_page.plugins_page(), "utf-8")
     commands_page.PAGE.write_text(commands_page.commands_page(), "utf-8")
     for page, text in (api_pages() | client_readmes() | versioned_files()).items():
         page.write_text(text, "utf-8")

@@ -12,7 +12,7 @@ from tidings.kit.formats.surrogates import replace_lone_surrogates
 
 
 class _HttpMessage:
-    """The parts that requests and responses share. The names of `headers` can have any case."""
+    """The parts that requests and responses share."""
 
     def __init__(self, headers: Mapping[str, str] | None, body: bytes, json: object) -> None:
         if not isinstance(body, bytes):
@@ -42,7 +42,12 @@ class Request(_HttpMessage):
     """A request to the provider, or from its webhook.
 
     Give it one of `body`, `json` and `form`. In `json`, bytes become base64. In `form`, a field with None is
-    left out, and one with a list is repeated.
+    left out, and one with a list is repeated. Both set `Content-Type`, unless `headers` contains it. The
+    names of `headers` can have any case.
+
+    The `url` is sent unchanged, so encode the values in it. Tidings adds its `User-Agent`, applies the time
+    limit, and follows no redirect. In a webhook, `url` is the public address with its query, and `body`
+    contains the bytes over which you verify a signature.
     """
 
     def __init__(

@@ -28,10 +28,14 @@ def _lack_mime(**_options: bool) -> bytes:
 
 @dataclass(frozen=True, kw_only=True, repr=False)
 class Email:
-    """An email for `to`, `cc` and `bcc`. It has `text`, `html` or both."""
+    """An email for `to`, `cc` and `bcc`. It has `text`, `html` or both.
+
+    Its texts are final, so a provider only encodes them. An email with non-ASCII letters before an `@` does
+    not reach the plug-in.
+    """
 
     id: str
-    """The same on each attempt. Let the provider return it in its webhooks."""
+    """The same on each attempt, so it can be an idempotency key. Let the provider return it in webhooks."""
     sender: str
     sender_name: str = ""
     to: str
@@ -53,7 +57,8 @@ class Email:
     """Writes the whole email, with its DKIM signature. Its headers may name other recipients than these.
 
     If the API reads the recipients from the email, call `mime(recipients_in_headers=True)`. To, Cc and Bcc
-    then name exactly these. That email has no signature, because such an API rewrites it.
+    then name exactly these, so the API must remove Bcc. That email has no signature, because such an API
+    rewrites it.
     """
 
 
@@ -62,18 +67,24 @@ class Sms:
     """A text message. `to` has the form `+447700900123`."""
 
     id: str
-    """The same on each attempt. Let the provider return it in its webhooks."""
+    """The same on each attempt, so it can be an idempotency key. Let the provider return it in webhooks."""
     sender: str | None = None
+    """The number or name that the phone shows, which Tidings chooses from the table's fields for senders."""
     to: str
     text: str
     expires_at: datetime | None = None
+    """The time after which the text message must not be delivered."""
     webhook_url: str = ""
     """The address for delivery reports, if the provider wants it with each message."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
 class Chat:
-    """A chat message. Its texts are plain, so escape them if the service reads markup."""
+    """A chat message. Its texts are plain, so escape them if the service reads markup.
+
+    Users can choose the URL of a destination. So a provider with a `Secret` needs the setting `url`, and may
+    only call that origin. Chat has no failover and no webhooks.
+    """
 
     id: str
     """The same on each attempt, and different for each destination."""
@@ -81,6 +92,7 @@ class Chat:
     """The URL of the destination, which is a secret."""
     title: str
     body: str = ""
+    """It ends with a line for each of the message's `fields`."""
     link: str | None = None
     actions: Sequence[tuple[str, str]] = ()
     """The label and the link of each button."""

@@ -27,7 +27,17 @@ def find_faults[Message: (Email, Sms, Chat)](
     """One sentence for each rule that the provider breaks. Its exceptions on your own examples are passed on.
 
     Record `accepted`, the response to `message`, from the real service. Do the same for `webhook`, a request
-    that reports on that message.
+    that reports on that message. If its signature expires, sign it in the test. If your provider calls
+    `mime()`, give the `Email` a recorded one: `mime=lambda **_: recorded`.
+
+    These are the rules:
+
+    - An email or SMS provider has a `url`, and all its requests are valid.
+    - `outcome` accepts your response, but none of the error pages and sign-in pages of proxies. These do not
+      fail the message permanently, and a 200 or a 504 stays unknown.
+    - `is_authentic` accepts your webhook, and rejects a request without credentials, or with wrong ones.
+    - A receipt identifies the message by a value that the request contains. It has `to` where Tidings needs
+      it, and its own `event_id`, which stays the same if the report is repeated.
     """
     request = provider.request(message)
     if isinstance(request, Rejected):
