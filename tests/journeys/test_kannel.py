@@ -1,8 +1,8 @@
-"""Debian's Kannel, with both sides as docs/reference/sms-gateways.md prints them."""
+"""Debian's Kannel, with both sides as deploy/sms-gateways has them."""
 
 import pytest
 
-from docs.markdown import ROOT, blocks
+from docs.markdown import ROOT
 from support.kannel import BOXES, running_kannel
 from support.polling import eventually
 from support.ports import free_port
@@ -18,9 +18,9 @@ TEXTS = {
 }
 
 
-def printed(language, places):
-    """The first block in this language, with the addresses of this machine."""
-    text = next(one.text for one in blocks(ROOT / "docs/reference/sms-gateways.md") if one.info == language)
+def read_example(name, places):
+    """A file of the example, with the addresses of this machine."""
+    text = (ROOT / "deploy/sms-gateways" / name).read_text("utf-8")
     for old, new in places.items():
         text = text.replace(old, str(new))
     return text
@@ -31,7 +31,7 @@ async def test_kannel_as_printed(tmp_path):
     require_program(BOXES[0])
     admin, box, send = free_port(), free_port(), free_port()
     providers = tmp_path / "sms.toml"
-    providers.write_text(printed("toml", {"kannel.internal:13013": f"127.0.0.1:{send}"}))
+    providers.write_text(read_example("kannel.toml", {"kannel.internal:13013": f"127.0.0.1:{send}"}))
     async with default_stack(TIDINGS_SMS_PROVIDERS_FILE=str(providers), **SECRETS) as stack:
         places = {
             "= 13000": f"= {admin}\nadmin-interface = 127.0.0.1",
@@ -39,7 +39,7 @@ async def test_kannel_as_printed(tmp_path):
             "= 13013": f"= {send}\nsendsms-interface = 127.0.0.1",
             "https://tidings.example.com": stack.gateway,
         }
-        config = printed("ini", places | SECRETS)
+        config = read_example("kannel.conf", places | SECRETS)
         async with running_kannel(config, tmp_path, box_port=box, send_port=send) as centre:
 
             async def listed(name, field):

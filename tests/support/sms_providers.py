@@ -10,7 +10,7 @@ from tempfile import TemporaryDirectory
 import aiohttp
 import msgspec
 
-from docs.markdown import ROOT, blocks
+from docs.markdown import ROOT
 from support.outbound_messages import new_message, parcel_of
 from tidings.contracts.codes import Channel
 from tidings.contracts.sms import InlineSms
@@ -27,13 +27,12 @@ from tidings.sms.providers.twilio.provider import TwilioConfig
 PUBLIC_URL = "https://tidings.example.com"
 SECRET = "secret-of-the-tests-0123"
 PHONE = "+447900900123"
+GATEWAY_FILES = ROOT / "deploy/sms-gateways"
 
 
 def documented_gateways() -> dict[str, ProviderConfig]:
-    """The gateways in docs/reference/sms-gateways.md, as users copy them into their providers file."""
-    written = "\n".join(
-        block.text for block in blocks(ROOT / "docs/reference/sms-gateways.md") if block.info == "toml"
-    )
+    """The gateways in deploy/sms-gateways, as users copy them into their providers file."""
+    written = "\n".join(file.read_text("utf-8") for file in sorted(GATEWAY_FILES.glob("*.toml")))
     variables = dict.fromkeys(re.findall(r"\$\{(\w+)\}", written), SECRET)
     with TemporaryDirectory() as folder:
         file = Path(folder, "sms-providers.toml")

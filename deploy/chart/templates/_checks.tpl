@@ -175,7 +175,7 @@ cluster, and another program may still have to create it. Its keys are then unkn
   {{- end }}
 {{- end }}
 {{- if has "sms" .running }}
-  {{- $_ := set $needs "sms_providers.toml" "the providers of text messages, as in docs/reference/sms.md" }}
+  {{- $_ := set $needs "sms_providers.toml" "the providers of text messages, as in docs/sms.md" }}
 {{- end }}
 {{- if has "outbox" .running }}
   {{- $_ := set $needs "outbox_database_url" "your application's database, such as postgresql://tidings_relay:secret@db/shop" }}

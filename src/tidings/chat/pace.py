@@ -2,6 +2,9 @@
 
 Each destination has its own limits and outages, and anyone can register one, so a provider's breaker and
 budget do not fit.
+
+A 429 pauses the destination for as long as it asks, and uses no attempt. A 5xx, a redirect, a missing
+response, and a 401, 403, 404 or 410 that its provider does not know pause it too, but use an attempt.
 """
 
 import asyncio

@@ -26,14 +26,15 @@ START_PAGES = {"next": "next/index.html", "react": "vite/react.html", "vue": "vi
 
 @pytest.fixture(scope="module")
 def project(tmp_path_factory):
-    """The installed project. Each example is the file that its first line names."""
+    """The installed project. It has examples/bell, and the guide's example, whose first line names it."""
     folder = tmp_path_factory.mktemp("frameworks")
     install(Path(__file__).with_name("frameworks"), folder)
     clone = tmp_path_factory.mktemp("clone")
     (clone / "dist").mkdir()
     run(clone / "dist", "npm", "pack", str(PACKAGE))  # `make dist` would also build the three other packages
-    for block in (*blocks(ROOT / "docs/inbox.md"), *blocks(ROOT / "docs/reference/inbox.md")):
-        if block.info in {"tsx", "vue"}:
+    shutil.copytree(ROOT / "examples/bell", folder, dirs_exist_ok=True)
+    for block in blocks(ROOT / "docs/inbox.md"):
+        if block.info == "tsx":
             (folder / block.text.split()[1]).write_text(block.text, "utf-8")
         elif "npm install" in block.text:
             run(folder, "sh", "-ec", block.text.replace("/path/to/tidings", str(clone)))

@@ -95,7 +95,7 @@ def test_size_limit_of_webpush_message() -> None:
 
 
 async def test_webpush_payload_for_service_worker(way: Way, simulator: Simulator) -> None:
-    """The browser gets every field of the table in docs/reference/push.md, except those without a value."""
+    """The browser gets every field of the content, except those without a value."""
     browser, message = await way.device(), new_message(Channel.PUSH)
     content = RenderedPush(
         title="Grüße",

@@ -2,7 +2,8 @@
 
 https://docs.slack.dev/messaging/sending-messages-using-incoming-webhooks/
 
-Slack shows `blocks`, and `text` only in notifications. Imitations get `text` alone.
+Slack shows `blocks`, and `text` only in notifications. Imitations get `text` alone. Slack may show a warning
+sign after a click on a button, if the app has no interactivity URL.
 """
 
 from http import HTTPStatus

@@ -19,7 +19,7 @@ from tidings.kit.production import is_internet_host
 
 _WITHOUT_WEBHOOK: Final = {
     Channel.EMAIL: ("later bounces and complaints", "docs/email.md#delivery-reports"),
-    Channel.SMS: ("failed deliveries and replies such as STOP", "docs/reference/sms.md#stop-and-start"),
+    Channel.SMS: ("failed deliveries and replies such as STOP", "docs/sms.md#stop-and-start"),
 }
 """The events that a channel misses without a webhook, and the page that explains its set-up."""
 

@@ -1,5 +1,9 @@
 """The owners of Apple's errors.
 
+`Unregistered` and `ExpiredToken` remove the device, unless it has registered again since. `BadDeviceToken`
+only removes it if every provider gets this error, and each has a proven `Environment`. After an error about
+the key or the topic, notifications wait and use no attempt.
+
 Source: https://developer.apple.com/documentation/usernotifications/handling-notification-responses-from-apns
 """
 

@@ -1,4 +1,4 @@
-"""Writes the request to Apple (docs/reference/push.md has a table of the fields).
+"""Writes the request to Apple.
 
 Source: https://developer.apple.com/documentation/usernotifications/generating-a-remote-notification
 """

@@ -1,5 +1,8 @@
 """The owners of Expo's errors: for a whole request, or for one push, in its ticket or receipt.
 
+`DeviceNotRegistered` removes the device. In a receipt, `MessageRateExceeded` leads to a retry, and any other
+error is a bounce for this device.
+
 Source: https://docs.expo.dev/push-notifications/sending-notifications/#errors
 """
 

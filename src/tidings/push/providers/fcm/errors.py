@@ -1,5 +1,8 @@
 """The owners of FCM's errors (HTTP v1).
 
+`UNREGISTERED` and the `DEAD_TOKEN_PHRASES` remove the device. The errors in `ONE_DEVICE` are retried, and
+pause no provider. After any other 401, 403 or 404, notifications wait and use no attempt.
+
 Source: https://firebase.google.com/docs/reference/fcm/rest/v1/ErrorCode and the guide to scaling FCM. These
 also list the project's quota under QUOTA_EXCEEDED. In fact, Google's API front end reports it, without an
 `FcmError` (https://github.com/firebase/firebase-admin-go/issues/719).

@@ -1,4 +1,4 @@
-"""Writes the message for FCM (docs/reference/push.md has a table of the fields).
+"""Writes the message for FCM.
 
 Source: https://firebase.google.com/docs/reference/fcm/rest/v1/projects.messages
 """

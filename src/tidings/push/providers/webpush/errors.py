@@ -1,5 +1,7 @@
 """The owners of push services' errors. Each service has its own codes beside those of RFC 8030.
 
+404 and 410 remove the device. After an error about our key, the provider with the next key is asked.
+
 Sources:
 https://developer.apple.com/documentation/usernotifications/sending-web-push-notifications-in-web-apps-and-browsers,
 https://learn.microsoft.com/windows/apps/design/shell/tiles-and-notifications/push-request-response-headers,
