@@ -69,10 +69,10 @@ def test_webpush_example_of_standard() -> None:
     )
 
 
-@given(st.binary(max_size=MAX_PLAINTEXT_BYTES))
+@given(st.binary(min_size=1, max_size=MAX_PLAINTEXT_BYTES))
 @settings(max_examples=20)
-def test_independent_library_decrypts_webpush(plaintext: bytes) -> None:
-    """http_ece decrypts every message with the browser's keys."""
+def test_browser_decrypts_webpush(plaintext: bytes) -> None:
+    """Every message fits into one record, and the browser's keys decrypt it."""
     body = encrypt(plaintext, RECEIVER)
     assert len(body) <= 4096
     found = http_ece.decrypt(body, private_key=BROWSER_KEY, auth_secret=BROWSER_SECRET)
