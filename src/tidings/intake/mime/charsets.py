@@ -41,7 +41,12 @@ _WIDER = {
     "csisolatin9": "iso-8859-15",
     "sun_eu_greek": "iso-8859-7",
 }
-"""Charsets that programs name when they mean a wider one (https://encoding.spec.whatwg.org/#names-and-labels)."""
+"""Charsets that programs name when they mean a wider one (https://encoding.spec.whatwg.org/#names-and-labels).
+
+No library replaces this table. With Python's own names, the characters of the wider charsets are lost.
+`webencodings` follows browsers, which know neither UTF-7 nor `cp932`, refuse ISO-2022-KR, and read Big5
+with Hong Kong's table.
+"""
 _JAPANESE = {"iso2022_jp": from_iso_2022_jp, "iso2022_jp_ext": from_iso_2022_jp, "euc_jp": from_euc_jp}
 _ENCODED_WORD = re.compile(r"=\?([^?*\s]+)(?:\*[^?]*)?\?([bBqQ])\?([^?]*)\?=")
 _FOLD = re.compile(r"\r?\n(?=[ \t])")
