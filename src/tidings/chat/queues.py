@@ -41,15 +41,12 @@ end
 # is overdue by the time of one request was cancelled, has expired, or is stuck in the broker: it joins again
 # if it returns. While a destination fails and no retry keeps its position, its messages wait a tenth of their
 # age, so that they do not all return after each hold. That is 30 s at most, because it delays the queue
-# afterwards. A message that expires before its send time keeps no position. Waits that release 0.1 has
-# stored have no limit.
+# afterwards. A message that expires before its send time keeps no position.
 _ASK = """
 local overdue = redis.call('ZRANGEBYSCORE', due, '-inf', now - own.seconds, 'LIMIT', 0, 1000)
 for _, id in ipairs(overdue) do leave(id) end
 redis.call('ZADD', queue, own.order, own.id)
 local ahead, held_until = redis.call('ZRANK', queue, own.id), field('held_until')
-local last = math.max(now, held_until) + own.recheck
-for _, id in ipairs(redis.call('ZRANGEBYSCORE', due, last, '+inf')) do redis.call('ZADD', due, last, id) end
 local step, start = math.max(field('took'), 0.1), math.max(now, held_until)
 if field('open_until') > now then start = math.max(start, now + math.max(now - field('opened_at'), 0.01)) end
 redis.call('ZREMRANGEBYSCORE', kept, '-inf', now - own.seconds)
