@@ -107,6 +107,7 @@ async def test_defaults_are_sent_once(ask: Both, remote: Remote) -> None:
     assert merged == {
         "notifications": [{"to": ADA, "variables": {"a": 1}}],
         "defaults": {"template_id": "news", "variables": {"b": 2}},
+        "all_or_nothing": False,
     }
     assert without_subject["defaults"] == {}
 

@@ -71,22 +71,6 @@ async def test_default_channel(ask: Both, remote: Remote, fields: dict, channel:
     assert [batch["defaults"] | batch["notifications"][0] for batch in batches] == [single, single]
 
 
-async def test_gateway_that_requires_a_channel(ask: Both, remote: Remote) -> None:
-    """A gateway of an earlier release gets the request again as an email, and a batch with the same key."""
-    faults = [{"field": "$.channel", "message": "Object missing required field `channel`"}]
-    required = {"status": 422, "code": "invalid_request", "detail": "Not valid", "errors": faults}
-    refused = {"accepted": 1, "refused": 1, "items": [{"index": 0, "problem": required}, {"index": 1}]}
-    remote.replies(
-        Reply(required, 422), ACCEPTED, Reply(refused), Reply({"accepted": 2, "refused": 0, "items": []})
-    )
-    await ask("send", USER, "welcome")
-    assert (await ask("send_many", [{}, {"channel": "push"}], to=USER, template="welcome")).accepted == 2
-    _, single, first, second = remote.asked
-    assert single.body["channel"] == "email"
-    assert second.body["notifications"] == [{"channel": "email"}, {"channel": "push"}]
-    assert first.headers["idempotency-key"] == second.headers["idempotency-key"]
-
-
 async def test_own_ids_can_be_numbers(ask: Both, remote: Remote) -> None:
     """An actor, the entries of a list and the user of a frequency are named as followers are."""
     user = {"id": str(USER), "created_at": "2026-01-31T12:00:00Z", "updated_at": "2026-01-31T12:00:00Z"}

@@ -343,7 +343,7 @@ export class Tidings {
    */
   async eraseUser(user: UserName, options: { include_paired?: boolean } & Abortable = {}): Promise<void> {
     guardErasure(options);
-    // The look-up also works with a gateway that takes only its own ids in this path.
+    // After the look-up, an `external_id` cannot be taken for the `id` of another user.
     const path = { user_id: typeof user === "object" || isReserved(user) ? await this.#lookUp(user) : user };
     const parts = { path, query: { include_paired: options.include_paired }, signal: options.signal };
     await this.#ask("DELETE /v1/users/{user_id}", parts, ONCE);

@@ -90,7 +90,7 @@ export function guardRecipient(own: Json, defaults: Json = {}): Json {
     ...given,
   });
   if (isNamed) return own;
-  // Every gateway rejects null, but some releases take a request without `to` for one to the followers.
+  // Every gateway rejects null, but one of 1.4 takes a request without `to` for one to the followers.
   if (RECIPIENTS.every((name) => defaults[name] == null)) return { ...own, to: null };
   // An unknown field may be a misspelt recipient. The gateway would reject it if it had a value.
   const name = lacking(own, [...RECIPIENTS, ...Object.keys(own).filter((one) => !["signal", ...FIELDS].includes(one))]);

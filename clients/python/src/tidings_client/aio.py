@@ -2,13 +2,13 @@
 
 import logging
 from collections.abc import Iterable, Mapping, Sequence
-from functools import cached_property, partial
+from functools import cached_property
 from itertools import chain, repeat
 from time import monotonic
 from types import TracebackType
 from typing import Any, Literal, Self, Unpack, overload
 from urllib.parse import quote, urlencode
-from uuid import UUID, uuid4
+from uuid import UUID
 
 from msgspec import UNSET, UnsetType
 
@@ -65,7 +65,6 @@ from tidings_client.options import (
     as_broadcast,
     as_notification,
     for_followers,
-    needs_channel,
 )
 from tidings_client.repeating import Attempts, Outage, download_seconds, explaining_duplicates
 from tidings_client.users import LastNotification, as_erasure, as_identification, as_subscription, as_user_id
@@ -658,22 +657,15 @@ class AsyncTidings:
     async def _send_notification(self, fields: Mapping[str, Any]) -> Accepted:
         body = as_notification(fields, {})
         # With a key in the header, the gateway would take `request_id` as a name only.
-        post = partial(self._call_api, Accepted, "POST", "/v1/notifications", once="request_id" not in body)
+        once = "request_id" not in body
         with explaining_duplicates([body]):
-            try:
-                return await post(body)
-            except Refused as error:
-                if not needs_channel(body, error.problem):
-                    raise
-            return await post(body | {"channel": "email"})
+            return await self._call_api(Accepted, "POST", "/v1/notifications", body, once=once)
 
     async def _send_batch(self, batch: BatchRequest) -> Batch:
         if batch.is_all_refused:
             return Batch(accepted=0, refused=0, items=[])
-        post = partial(self._call_api, Batch, "POST", "/v1/notifications/batch", batch.body, once=uuid4())
         with explaining_duplicates(batch.requests):
-            response = await post()
-            return await post() if batch.add_channels(response) else response
+            return await self._call_api(Batch, "POST", "/v1/notifications/batch", batch.body, once=True)
 
     async def _call_api[T](
         self,
@@ -682,7 +674,7 @@ class AsyncTidings:
         path: str,
         body: object = None,
         *,
-        once: bool | UUID = False,
+        once: bool = False,
         headers: Mapping[str, str] | None = None,
     ) -> T:
         call = make_call(self._target, method, path, body, once=once, own_headers=headers)

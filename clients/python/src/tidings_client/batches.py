@@ -8,7 +8,7 @@ import msgspec
 
 from tidings_client.answers import Batch, Sent
 from tidings_client.errors import Fault, Refused, invalid
-from tidings_client.options import MERGED_BY_NAME, as_notification, as_request, needs_channel, with_defaults
+from tidings_client.options import MERGED_BY_NAME, as_notification, as_request, with_defaults
 from tidings_client.values import as_json
 
 _RESTRICTIONS = ("send_at", "send_at_local", "expires_at", "topic", "actor")
@@ -43,9 +43,7 @@ class BatchRequest:
             else:
                 self._indexes.append(index)
         _warn_of_removed_restrictions(self._items)
-        # Builds before 1.0 left a false value out, and a repeated request must stay the same.
-        mode = {"all_or_nothing": True} if all_or_nothing else {}
-        self.body = {"notifications": self._items, "defaults": shared, **mode}
+        self.body = {"notifications": self._items, "defaults": shared, "all_or_nothing": all_or_nothing}
 
     @property
     def is_all_refused(self) -> bool:
@@ -56,13 +54,6 @@ class BatchRequest:
     def requests(self) -> Iterator[dict[str, Any]]:
         """The notifications with their defaults."""
         return (with_defaults(one, self._shared) for one in self._items)
-
-    def add_channels(self, response: Batch) -> bool:
-        """Name a channel wherever the gateway has asked for one. Returns whether it has."""
-        lacking = [one.index for one in response.items if needs_channel(self._items[one.index], one.problem)]
-        for index in lacking:
-            self._items[index]["channel"] = "email"
-        return bool(lacking)
 
     def result(self, response: Batch) -> Batch:
         """The gateway's response with the client's own refusals, in the caller's order."""

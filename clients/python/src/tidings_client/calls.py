@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import cast
-from uuid import UUID, uuid4
+from uuid import uuid4
 
 import msgspec
 
@@ -56,17 +56,17 @@ def make_call(
     path: str,
     body: object = None,
     *,
-    once: bool | UUID = False,
+    once: bool = False,
     own_headers: Mapping[str, object] | None = None,
 ) -> Call:
-    """A call with JSON or an `Upload`. `once`: with that key or a new one, so that it takes effect once.
+    """A call with JSON or an `Upload`. `once`: with a new idempotency key, so that it takes effect once.
 
     Raises:
         Refused: `invalid_request`: the body holds what JSON has no place for, or a header is invalid.
     """
     headers = {"Authorization": f"Bearer {target.api_key}", "User-Agent": "tidings-client"}
     if once:
-        headers["Idempotency-Key"] = str(uuid4() if once is True else once)
+        headers["Idempotency-Key"] = str(uuid4())
     content = None
     if isinstance(body, Upload):
         headers["Content-Type"] = body.content_type

@@ -6,7 +6,7 @@ from datetime import datetime
 from typing import Any, Literal, Required, TypedDict
 from uuid import UUID
 
-from tidings_client.errors import Problem, invalid
+from tidings_client.errors import invalid
 from tidings_client.values import as_id, with_numbers
 
 Channel = Literal["email", "push", "inbox", "sms", "chat"]
@@ -306,7 +306,7 @@ def as_notification(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict
     if "template" not in fields or "also" in fields or "fallback" in fields:
         fields.setdefault("channel", "email")
     _check_own_ids(fields)
-    # Every gateway rejects null, but some releases take a request without `to` for one to the followers.
+    # Every gateway rejects null, but one of 1.4 takes a request without `to` for one to the followers.
     return as_request(fields) | ({"to": None} if _NAMING.isdisjoint(fields) else {})
 
 
@@ -321,13 +321,6 @@ def with_defaults(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict[s
         if isinstance(common.get(name), Mapping) and isinstance(own.get(name), Mapping):
             merged[name] = {**common[name], **own[name]}
     return _drop_missing_options(merged)
-
-
-def needs_channel(request: Mapping[str, Any], problem: Problem | None) -> bool:
-    """Whether a request was rejected because the gateway is of a release that requires a channel."""
-    if "channel" in request or problem is None or problem.code != "invalid_request":
-        return False
-    return any(one.field == "$.channel" for one in problem.errors)
 
 
 def as_request(notification: Mapping[str, Any]) -> dict[str, Any]:

@@ -130,7 +130,7 @@ class DatabaseInit:
         self._database = database_name(url)
         self._project = project_suffix(url)
         folder.make()
-        # Older Compose files ask for the broker at each start, also after a move to RabbitMQ.
+        # `deploy/server/deploy` asks for the broker each time, also after a move to RabbitMQ.
         self._has_moved = broker and (folder.read(BROKER_FILE) or "").startswith(("amqp://", "amqps://"))
         self._logins = [
             self._prepare_login(schema, f"{prefix}_{schema}", new=new_passwords)

@@ -331,7 +331,7 @@ def _key_for(notification: NewNotification) -> str | None:
 def _build_body(notification: NewNotification, defaults: Container[str] = ()) -> dict[str, object]:
     """The fields that the caller wrote, with None only for a recipient or to remove one of the `defaults`.
 
-    Elsewhere None has no effect, but a gateway of an earlier release may not know the field.
+    Elsewhere None has no effect, but a gateway of 1.4 may not know the field.
     """
     fields = cast("dict[str, object]", given(notification))
     return {

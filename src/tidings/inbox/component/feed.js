@@ -59,7 +59,7 @@ export class Feed {
     this.#name = name;
     this.#channel = new BroadcastChannel(name);
     this.#channel.onmessage = ({ data }) => this.#hear(data);
-    // Resets have their own channel, because tabs with an older module take every message for counts.
+    // Resets have their own channel, because they also concern tabs with another topic.
     this.#resets = new BroadcastChannel(`reset ${person}`);
     this.#resets.onmessage = () => this.#onReset();
     this.#queueUp();

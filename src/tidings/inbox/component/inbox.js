@@ -177,12 +177,7 @@ export class Inbox {
 
   /** The person's preferences, with the channels and categories, named in the language of `locale`. */
   choices(locale) {
-    const ask = (query) => this.#ask(`/choices?${new URLSearchParams({ ...(locale && { locale }), ...query })}`);
-    return ask({ include_obstacles: true }).catch((error) => {
-      // Release 1.0 knows no obstacles, and rejects the parameter.
-      if (error.status === 422) return ask({});
-      throw error;
-    });
+    return this.#ask(`/choices?${new URLSearchParams({ ...(locale && { locale }), include_obstacles: true })}`);
   }
 
   /** Change preferences with a merge patch, such as `{ categories: { comments: { every: "day" } } }`. */

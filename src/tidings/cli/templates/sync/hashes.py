@@ -8,7 +8,6 @@ colleague's push.
 import re
 from collections.abc import Mapping
 from hashlib import sha256
-from http import HTTPStatus
 from typing import Final
 
 import msgspec
@@ -16,7 +15,6 @@ import msgspec
 from tidings.cli.templates.files.folder import PARTIALS
 from tidings.cli.templates.files.names import ABOUT
 from tidings.client.api.authoring import AuthoringClient
-from tidings.client.http import RemoteProblem
 from tidings.contracts.template_hashes import MAX_HASHES, NewTemplateHashes
 from tidings.kit.formats.chunks import in_chunks
 
@@ -47,16 +45,6 @@ def with_working_copy(stored: str, pushed: str) -> str:
 def hashes_in(stored: str) -> list[str]:
     """The one or two hashes in a stored value."""
     return stored.split(".")
-
-
-async def read_hashes(authoring: AuthoringClient) -> dict[str, str] | None:
-    """The hashes of the last push by path; None if the server is of release 1.0, which keeps none."""
-    try:
-        return {one.path: one.hash async for one in authoring.hashes()}
-    except RemoteProblem as refused:
-        if refused.problem.status != HTTPStatus.NOT_FOUND:
-            raise
-        return None
 
 
 async def save_hashes(authoring: AuthoringClient, hashes: Mapping[str, str]) -> None:

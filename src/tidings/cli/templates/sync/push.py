@@ -73,7 +73,7 @@ class TemplatePush:
     def plan(self) -> Sequence[Change]:
         """The changes, in the order of the push. Equal templates are recorded as in sync."""
         # A working copy that has pulled or pushed knows better than the server which version it is based on.
-        hashes = (self.server.hashes or {}).items()
+        hashes = self.server.hashes.items()
         pushed = {path: one for path, one in hashes if not (self.force or self.synced.tag(path))}
         found = list(changes(self.contents, self.server, pushed))
         differing = {change.path for change in found}
@@ -159,7 +159,7 @@ class TemplatePush:
 
     def _colleague_before_first_push(self, change: Change) -> str | None:
         """The name of the colleague whose version a change replaces, if no push or pull is remembered."""
-        is_known = change.path in (self.server.hashes or {}) or self.synced.tag(change.path)
+        is_known = change.path in self.server.hashes or self.synced.tag(change.path)
         before = self.server.templates.get(change.path)
         if self.force or is_known or change.kind is not Kind.CHANGED or before is None:
             return None
@@ -184,8 +184,6 @@ class TemplatePush:
     async def _save_hashes(self, differing: Collection[str]) -> None:
         """Let the server remember the files whose content it has now, also those that needed no push."""
         known = self.server.hashes
-        if known is None:
-            return
         hashes = {f"{PARTIALS}/{name}": hash_of(source) for name, source in self.contents.partials.items()}
         hashes |= {name: hash_of(files_of(content)) for name, content in self.contents.templates.items()}
         for path in self.synced.synced_before & known.keys() & hashes.keys():

@@ -13,7 +13,6 @@ import msgspec
 
 from tidings.cli.templates.files.folder import Folder
 from tidings.cli.templates.files.requirements import Requirements, requirements_of
-from tidings.cli.templates.sync.hashes import read_hashes
 from tidings.client.api.authoring import AuthoringClient, WithEtag
 from tidings.contracts.base import Locale
 from tidings.contracts.contents import LocalContent
@@ -45,14 +44,14 @@ class Published:
 class ServerTemplates:
     """The published templates and the partials.
 
-    `drafts` are the ids of templates with a draft. `hashes` are those of the last push, by path; None if the
-    server keeps none. `archived` are the requested ids that are in the archive.
+    `drafts` are the ids of templates with a draft. `hashes` are those of the last push, by path.
+    `archived` are the requested ids that are in the archive.
     """
 
     templates: dict[str, Published] = field(default_factory=dict)
     partials: dict[str, WithEtag[Partial]] = field(default_factory=dict)
     drafts: frozenset[str] = frozenset()
-    hashes: dict[str, str] | None = None
+    hashes: dict[str, str] = field(default_factory=dict)
     archived: frozenset[str] = frozenset()
 
     def requirements(self) -> dict[str, Requirements]:
@@ -67,7 +66,7 @@ async def read_server(
 
     `advance` is called after each template.
     """
-    hashes = await read_hashes(authoring)
+    hashes = {one.path: one.hash async for one in authoring.hashes()}
     lines = await _list_templates(authoring, only, advance)
 
     async def published(template_id: str) -> Published | None:
@@ -161,7 +160,7 @@ class SyncState:
     def tag(self, path: str) -> str | None:
         """The tag of `path` when both sides were last equal; None if that is unknown."""
         tag = self._tags.get(path)
-        return tag and uncompressed_tag(tag)  # builds before 1.0 stored tags that a proxy had changed
+        return tag and uncompressed_tag(tag)  # the file may contain a tag that a proxy has changed
 
     def record(self, path: str, etag: str | None) -> None:
         """Record that both sides of `path` are equal now."""
