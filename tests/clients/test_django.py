@@ -467,15 +467,15 @@ def keyed(**fields: object) -> mail.EmailMessage:
 
 @pytest.mark.usefixtures("remote")
 async def test_repeat_with_other_visible_recipients() -> None:
-    """No one gets the email twice. An added recipient gets it, or the error is raised."""
+    """A `request_id` belongs to one message. With other visible recipients, it is refused."""
     a, b, c = "a@x.org", "b@x.org", "c@x.org"
     with fake_tidings() as fake:
-        for to in ([a], [a, b], [a, b]):
+        for to in ([a], [a]):
             assert await send(EmailBackend, keyed(to=to)) == 1
-        for to in ([b], [c, b], [a, b, c]):
+        for to in ([b], [a, b], [c, b], [a, b, c]):
             with pytest.raises(Refused, match="idempotency_key_reused"):
                 await send(EmailBackend, keyed(to=to))
-    assert [(one["to"], one["request_id"] == "notice-17") for one in fake.sent] == [(a, True), (b, False)]
+    assert [(one["to"], one["request_id"]) for one in fake.sent] == [(a, "notice-17")]
 
 
 @both_backends

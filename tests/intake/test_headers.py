@@ -105,12 +105,9 @@ def test_size_of_headers_is_limited():
     ],
 )
 def test_accent_in_header_for_programs(name, written, kept):
-    """The header is kept in ASCII, and a retry is the same email for an intake that dropped the header."""
-    with_it, without = (
-        f"Message-ID: <2@example.com>\r\n{one}\r\nHi" for one in (f"{name}: {written}\r\n", "")
-    )
-    assert read_email(with_it.encode()).defaults.email.headers[name] == kept
-    assert read_email(with_it.encode()).digest == read_email(without.encode()).digest
+    """The header is kept in ASCII."""
+    email = read_email(f"{name}: {written}\r\n\r\nHi".encode())
+    assert email.defaults.email.headers[name] == kept
 
 
 @pytest.mark.parametrize("charset", ["utf-7", "UTF7", "unicode-1-1-utf-7"])

@@ -284,23 +284,6 @@ async def test_dedupe_key_of_another_recipient(site: Site) -> None:
     assert [len(await site.emails(address)) for address in (ada, bob)] == [1, 1]
 
 
-@pytest.mark.parametrize("copies", ["cc", "bcc"])
-async def test_repeat_of_what_an_earlier_release_sent(site: Site, copies) -> None:
-    """The message counts as sent. Another message with its `request_id` is rejected."""
-    (ada, cc), key = addresses("ada", "cc"), str(uuid4())
-    earlier = {"subject": "Hi", "text": "Hi", "category": "transactional", "email": {copies: [cc]}}
-    await asyncio.to_thread(site.client.send, ada, request_id=key, **earlier)
-    message = EmailMessage(
-        "Hi", "Hi", **({"to": [ada], "cc": [cc]} if copies == "cc" else {"bcc": [ada, cc]})
-    )
-    message.tidings = {"request_id": key, "email": {"from_name": "Shop"}}
-    assert await site.send(EmailBackend, message) == 1
-    assert [len(await site.notifications(address)) for address in (ada, cc)] == [1, 0]
-    message.subject = "Another"
-    with pytest.raises(Refused, match="idempotency_key_reused"):
-        await site.send(EmailBackend, message)
-
-
 @both_backends
 async def test_corrected_blind_copy(site: Site, backend) -> None:
     """With the same `request_id`, only the corrected address gets the email again."""

@@ -21,7 +21,6 @@ from tidings.contracts.email import (
     NewAttachment,
 )
 from tidings.contracts.keys import ApiKey
-from tidings.intake.earlier_forms import earlier_form
 from tidings.intake.headers import (
     DEFAULT_CATEGORY,
     FROM_HEADER,
@@ -49,7 +48,6 @@ class ReadEmail:
     """An email, ready to be sent. `sender` is its From, and `identity` what a repetition has in common.
 
     `has_key`: the program has chosen an idempotency key. Otherwise, only the same email has this `digest`.
-    `with_crlf` is for `earlier_form`.
     """
 
     sender: Mailbox | None
@@ -57,7 +55,6 @@ class ReadEmail:
     names: Mapping[str, str]
     identity: str
     digest: bytes
-    with_crlf: Mapping[int, bytes]
     has_key: bool
     warnings: Sequence[str]
 
@@ -123,13 +120,10 @@ def read_email(raw: bytes) -> ReadEmail:
         email=options,
     )
     names = {one.address.casefold(): one.name for one in [*options.shown_cc, *options.shown_to]}
-    with_crlf = {number: file.with_crlf for number, file in enumerate(files) if file.with_crlf}
-    return _identify_email(email, defaults, names, with_crlf)
+    return _identify_email(email, defaults, names)
 
 
-def _identify_email(
-    email: Part, defaults: BatchDefaults, names: Mapping[str, str], with_crlf: Mapping[int, bytes]
-) -> ReadEmail:
+def _identify_email(email: Part, defaults: BatchDefaults, names: Mapping[str, str]) -> ReadEmail:
     """The email with what identifies a repetition.
 
     With an `Idempotency-Key`, that is only the key: the API compares the contents. Otherwise, it is the
@@ -148,14 +142,14 @@ def _identify_email(
         # Without an id, nothing tells a repetition from a second email that says the same.
         identity = message_id or written_id.strip("<> ") or secrets.token_hex(16)
         address = sender.address if sender and sender.public else None
-        content = msgspec.json.encode([identity, address, _with_digests(defaults, with_crlf)])
+        content = msgspec.json.encode([identity, address, _with_digests(defaults)])
         digest = sha256(content).digest()
         identity = message_id or "smtp"
         if message_id is not None:
             defaults = _referring_to(message_id, defaults)
     identity = identity[:_MAX_KEY_CHARS]
     warnings = warnings_about(email, defaults.email or EmailOptions())
-    return ReadEmail(sender, defaults, names, identity, digest, with_crlf, bool(key), warnings)
+    return ReadEmail(sender, defaults, names, identity, digest, bool(key), warnings)
 
 
 def _referring_to(message_id: str, defaults: BatchDefaults) -> BatchDefaults:
@@ -167,19 +161,13 @@ def _referring_to(message_id: str, defaults: BatchDefaults) -> BatchDefaults:
     return msgspec.structs.replace(defaults, email=msgspec.structs.replace(email, headers=headers))
 
 
-def _with_digests(defaults: BatchDefaults, with_crlf: Mapping[int, bytes]) -> BatchDefaults:
-    email = earlier_form(defaults.email or EmailOptions(), with_crlf)
+def _with_digests(defaults: BatchDefaults) -> BatchDefaults:
+    email = defaults.email or EmailOptions()
     files = [
         msgspec.structs.replace(file, content=sha256(file.content or b"").digest())
         for file in email.attachments
     ]
-    # A repeated email must keep its digest in every release: with the default category, and without `false`.
-    return msgspec.structs.replace(
-        defaults,
-        category=defaults.category or DEFAULT_CATEGORY,
-        confidential=defaults.confidential or None,
-        email=msgspec.structs.replace(email, attachments=files),
-    )
+    return msgspec.structs.replace(defaults, email=msgspec.structs.replace(email, attachments=files))
 
 
 def _build_attachments(files: Sequence[File]) -> list[NewAttachment]:

@@ -12,7 +12,6 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.sdk import Tidings
 from tidings.contracts.batches import BatchItem
 from tidings.contracts.keys import ApiKey
-from tidings.intake.earlier_forms import REUSED, send_in_either_form
 from tidings.intake.mime.parts import UnreadableEmail
 from tidings.intake.replies import Rejected, later, rejection, reply, unreadable
 from tidings.intake.requests import ReadEmail, read_email
@@ -97,11 +96,9 @@ class EmailSubmitter:
         while recipients:
             batch = email.batch(recipients, sender, own_key)
             try:
-                answer = await send_in_either_form(
-                    self.api(key), batch, email.with_crlf, has_key=email.has_key
-                )
+                answer = await self.api(key).notifications.send_batch(batch)
             except RemoteProblem as error:
-                if email.has_key or error.code != REUSED or not error.errors:
+                if email.has_key or error.code != "idempotency_key_reused" or not error.errors:
                     raise
                 # An earlier attempt was accepted in another form, such as with another sender.
                 repeated = {fault.field for fault in error.errors}

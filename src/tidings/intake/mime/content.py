@@ -39,17 +39,13 @@ _MAX_BYTES_PER_CHAR = 8
 
 @dataclass(frozen=True, slots=True)
 class File:
-    """An attachment, or an image in the HTML if it has a `content_id`.
-
-    `with_crlf` is the content with the line ends of SMTP, if those differ.
-    """
+    """An attachment, or an image in the HTML if it has a `content_id`."""
 
     filename: str
     content_type: str | None
     content: bytes
     content_id: str | None = None
     location: str | None = None
-    with_crlf: bytes | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,10 +124,8 @@ class _Collector:
         content_type = _content_type(part)
         if content_type is None and part.kind in _REFERENCES:
             raise UnreadableEmail(f"The parameters of {part.kind} cannot be kept. Attach the file itself")
-        received = part.content()
-        content = part.content_with_lf() or received
-        with_crlf = None if received == content else received
-        return File(name, content_type, content, part.content_id, part.location, with_crlf)
+        content = part.content_with_lf() or part.content()
+        return File(name, content_type, content, part.content_id, part.location)
 
 
 def _build_sealed_email_error() -> UnreadableEmail:
@@ -194,9 +188,8 @@ def _other_forms(texts: Iterable[str], kind: str = "plain") -> list[File]:
 def _each_once(files: Sequence[File]) -> Iterable[File]:
     """The files without the second copy of an invitation, which some programs add for old readers."""
     invitations = {file.content for file in files if _is_invitation(file)}
-    return [
-        file for file in files if _is_invitation(file) or (file.with_crlf or file.content) not in invitations
-    ]
+    invitations |= {one.replace(b"\r\n", b"\n") for one in invitations}  # only a calendar keeps its CRLF
+    return [file for file in files if _is_invitation(file) or file.content not in invitations]
 
 
 def _is_invitation(file: File) -> bool:

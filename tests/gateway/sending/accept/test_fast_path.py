@@ -3,7 +3,6 @@
 import asyncio
 from typing import Any
 
-import asyncpg
 import httpx
 import msgspec
 import pytest
@@ -13,8 +12,6 @@ from gateway.conftest import API_KEY, NewBody
 from support.polling import eventually
 from support.servers import PATIENCE
 from support.slow_sender import all_of
-from tidings.contracts.notifications import NewNotification
-from tidings.gateway.sending.accept.fingerprints import fingerprint_of
 
 USUAL = {"dry_run": "false"}
 """A query, even one that changes nothing, leads a request through the framework."""
@@ -87,18 +84,6 @@ async def test_fast_path_request_gets_the_response_of_the_framework(
         assert (taken.status_code, again.headers["Idempotent-Replayed"]) == (202, "true")
         assert again.json() == taken.json()
         assert set(again.headers) - set(taken.headers) == {"idempotent-replayed"}
-
-
-async def test_request_of_an_earlier_release_can_be_repeated(
-    gateway: httpx.AsyncClient, new_body: NewBody, admin: asyncpg.Connection
-) -> None:
-    """Its fingerprint contains the extensions of its locale."""
-    body = new_body(locale="de-DE-u-fw-mon")
-    first = (await gateway.post("/v1/notifications", json=body)).json()
-    stored = fingerprint_of(msgspec.convert(body, NewNotification), body["request_id"])
-    change = "update idempotency_keys set fingerprint = $1 where notification_id = $2"
-    await admin.execute(change, stored, first["id"])
-    assert (await gateway.post("/v1/notifications", json=body)).json() == first
 
 
 @pytest.mark.parametrize("changed", WRONG, ids=lambda changed: next(iter(changed)))

@@ -28,11 +28,10 @@ _PRIVATE = re.compile(r"\.(?:arpa|invalid|local|localhost|onion|(?<!@simulator\.
 
 
 class Mailbox(NamedTuple):
-    """An address, which need not be valid, with its name. `written` is the text in the message."""
+    """An address, which need not be valid, with its name."""
 
     name: str
     address: str
-    written: str
 
     def __str__(self) -> str:
         name = f'"{quote(self.name)}"' if _NEEDS_QUOTES.search(self.name) else self.name
@@ -67,7 +66,7 @@ def mailbox_of(written: str) -> Mailbox:
     if "=?" in name:  # `formataddr` encodes names
         with suppress(HeaderParseError, LookupError, ValueError):
             name = str(make_header(decode_header(name)))
-    return Mailbox(_BLANKS.sub(" ", name).strip()[:MAX_NAME_CHARS], address, written)
+    return Mailbox(_BLANKS.sub(" ", name).strip()[:MAX_NAME_CHARS], address)
 
 
 def is_public(address: str) -> bool:

@@ -4,7 +4,7 @@ import logging
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cache
-from typing import Any, NamedTuple, cast
+from typing import Any, cast
 from uuid import UUID
 
 from django.core import mail
@@ -13,7 +13,7 @@ from django.core.mail.backends.base import BaseEmailBackend
 
 from tidings_client.answers import SentCount
 from tidings_client.django import parts
-from tidings_client.django.messages import BACKEND_OPTIONS, earlier_form, email_of, options_of, read_setting
+from tidings_client.django.messages import BACKEND_OPTIONS, email_of, options_of, read_setting
 from tidings_client.errors import TidingsError
 from tidings_client.options import NewNotification, Options
 from tidings_client.sync import Tidings, tidings
@@ -22,13 +22,6 @@ MAX_GROUP_CHARS = 1_000_000
 """Messages share a request until their texts have this size, so that it ends in time on a slow network."""
 
 _log = logging.getLogger("tidings_client")
-
-
-class _Outgoing(NamedTuple):
-    """A message, and its email with the idempotency key that every attempt uses."""
-
-    message: EmailMessage
-    email: NewNotification
 
 
 class TidingsBackend(BaseEmailBackend):
@@ -84,9 +77,9 @@ class EmailBackend(TidingsBackend):
         sent.id = next(iter(accepted), None)
         return sent
 
-    def _group_messages(self, messages: Iterable[EmailMessage]) -> Iterator[list[_Outgoing]]:
+    def _group_messages(self, messages: Iterable[EmailMessage]) -> Iterator[list[NewNotification]]:
         """The messages in their order, in groups that can share a request. A group may be empty."""
-        group: list[_Outgoing] = []
+        group: list[NewNotification] = []
         chars = 0
         try:
             for message in messages:
@@ -98,9 +91,9 @@ class EmailBackend(TidingsBackend):
                         group = []
                         chars = 0
                     if is_alone:
-                        yield [_Outgoing(message, email)]
+                        yield [email]
                     else:
-                        group.append(_Outgoing(message, email))
+                        group.append(email)
                         chars += len(email.get("text") or "") + len(email.get("html") or "")
         except Exception:
             yield group  # As with a mail server, the messages before an unreadable one are sent.
@@ -113,14 +106,14 @@ class EmailBackend(TidingsBackend):
         has_key = any(map(options.get, ("request_id", "dedupe_key", "replace_key")))
         return has_key or len(parts.recipients_of(email)) != 1 or bool(email["email"]["attachments"])
 
-    def _send_group(self, group: list[_Outgoing], accepted: list[UUID | None]) -> int:
+    def _send_group(self, group: list[NewNotification], accepted: list[UUID | None]) -> int:
         """Send messages in one request, and count them. After an error, each gets its own result.
 
         The keys stay the same, so nothing is sent twice if only the response was lost.
         """
         if len(group) > 1:
             try:
-                accepted += parts.send_together([one.email for one in group], self.client())
+                accepted += parts.send_together(group, self.client())
             except TidingsError as error:
                 if parts.is_about_recipient(error):  # Most of the others can still share requests.
                     half = len(group) // 2
@@ -128,19 +121,15 @@ class EmailBackend(TidingsBackend):
             else:
                 return len(group)
         count = 0
-        for message, email in group:
+        for email in group:
             with self._one_message():
-                count += self._send_message(message, email, accepted)
+                count += self._send_message(email, accepted)
         return count
 
-    def _send_message(
-        self, message: EmailMessage, email: NewNotification, accepted: list[UUID | None]
-    ) -> bool:
+    def _send_message(self, email: NewNotification, accepted: list[UUID | None]) -> bool:
         """Send a message, and add an id for each of its parts to `accepted`."""
-        waiting, is_sent = parts.parts_of(email), False
-        key = str(options_of(message, self.options).get("request_id") or email["request_id"])
-        if key != email["request_id"] and parts.is_used(key, self.client()):
-            waiting, is_sent = self._repeat_earlier_form(message, email, key, accepted), True
+        waiting = parts.parts_of(email)
+        is_sent = False
         refusals: list[TidingsError] = []
         while waiting:
             part = waiting.pop(0)
@@ -153,26 +142,12 @@ class EmailBackend(TidingsBackend):
                 elif parts.is_about_recipient(error):
                     refusals.append(error)
                     _log.warning("An email is not sent to %s: %s", parts.masked_recipients(part), error.code)
-                elif not is_sent and part["request_id"] == key and _has_reused_first_key(part, error):
-                    waiting, is_sent = self._repeat_earlier_form(message, email, key, accepted), True
                 else:
                     raise
         # As with a mail server, a message counts as sent if one recipient gets it.
         if refusals and not is_sent:
             raise refusals[0]
         return is_sent
-
-    def _repeat_earlier_form(
-        self, message: EmailMessage, email: NewNotification, key: str, accepted: list[UUID | None]
-    ) -> list[NewNotification]:
-        """Check that a used key belongs to this message, and return the parts that are still to be sent.
-
-        Raises:
-            Refused: another message has used the key.
-        """
-        earlier, others = earlier_form(message, email)
-        accepted.append(parts.send(earlier | {"request_id": key}, self.client()))
-        return parts.parts_of(parts.part_for(email, others)) if others else []
 
 
 def get_default_client() -> Tidings:
@@ -192,10 +167,3 @@ def _get_client(url: str | None, api_key: str | None, patience: float | None) ->
     # Django creates a backend for each email, and connections should last longer.
     is_default = {url, api_key, patience} == {None}
     return tidings if is_default else Tidings(url, api_key, patience=patience)
-
-
-def _has_reused_first_key(part: NewNotification, error: TidingsError) -> bool:
-    is_first = len(parts.recipients_of(part)) == 1 or any(
-        fault.field == "$.notifications[0]" for fault in error.errors
-    )
-    return error.code == parts.REUSED and is_first

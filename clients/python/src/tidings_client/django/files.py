@@ -20,14 +20,11 @@ _QUOTABLE = re.compile(r"[ !#-:<-\[\]-~]{0,200}")
 """Characters that the API accepts in a quoted parameter."""
 
 
-def attachment_of(attached: Any, *, keep_type: bool) -> Attachment:  # noqa: ANN401 - a MIME part, or three values
-    """An entry of `attachments`, with the parameters of its type, such as the method of an invitation.
-
-    Without `keep_type`, a forwarded email is a plain file, which mail programs open by its name.
-    """
+def attachment_of(attached: Any) -> Attachment:  # noqa: ANN401 - a MIME part, or three values
+    """An entry of `attachments`, with the parameters of its type, such as the method of an invitation."""
     file = _read_attachment(attached)
     kind = attached.get_content_type() if isinstance(attached, Message) else attached[2]
-    return file | {"content_type": kind} if keep_type and kind in _EMAILS else file
+    return file | {"content_type": kind} if kind in _EMAILS else file
 
 
 def _read_attachment(attached: Any) -> Attachment:  # noqa: ANN401 - as above

@@ -98,11 +98,6 @@ def accepted(headers: Iterable[tuple[str, object]]) -> dict[str, str]:
     return kept
 
 
-def without_unsubscribe(headers: Mapping[str, object]) -> dict[str, object]:
-    """The headers without `List-Unsubscribe` and `List-Unsubscribe-Post`."""
-    return {name: value for name, value in headers.items() if not name.lower().startswith("list-unsubscribe")}
-
-
 def with_reference(headers: Mapping[str, str], message_id: str) -> Mapping[str, str]:
     """The headers with a message's own id in `References`. The email gets a new id, but keeps its thread."""
     found = _MESSAGE_ID.search(message_id) or _MESSAGE_ID.fullmatch(f"<{message_id.strip()}>")

@@ -12,13 +12,7 @@ from django.core.mail import EmailMessage
 
 from tidings_client.django.addresses import Mailbox, is_public, mailbox_of
 from tidings_client.django.files import attachment_of, file_of
-from tidings_client.django.headers import (
-    accepted,
-    on_one_line,
-    options_in,
-    with_reference,
-    without_unsubscribe,
-)
+from tidings_client.django.headers import accepted, on_one_line, options_in, with_reference
 from tidings_client.django.parts import DEFAULT_CATEGORY, first_key, recipients_of
 from tidings_client.django.resets import has_reset_link
 from tidings_client.django.senders import RECOGNISED, addresses_in, one_or_all, with_from
@@ -75,7 +69,7 @@ def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotificati
     # The first address that the email shows comes first. A set of blind copies gives the same batches again.
     everyone = sorted([*to, *cc, *sorted(bcc, key=lambda one: one.key)], key=lambda one: not one.shown())
     email = options_of(message, of_mailer)
-    text, files = _read_content(message, keep_types=True)
+    text, files = _read_content(message)
     shown: EmailOptions = {
         "shown_to": _list_shown_addresses(message, "to", to),
         "shown_cc": _list_shown_addresses(message, "cc", cc),
@@ -97,20 +91,6 @@ def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotificati
     if len(everyone) == 1 and shown == {"shown_to": [everyone[0].shown()], "shown_cc": []}:
         email["email"]["shown_to"] = []  # the email shows its recipient anyway
     return with_from(email, _read_from(message))
-
-
-def earlier_form(message: EmailMessage, email: NewNotification) -> tuple[NewNotification, list[str]]:
-    """The request that builds before 1.0 sent with a `request_id`, and the recipients who are not in it.
-
-    The request has one recipient and the copies, and lacks the option `email`.
-    """
-    to, cc, bcc = _list_recipients(message)
-    first = (to or cc or bcc).pop(0)
-    _, files = _read_content(message, keep_types=False)
-    options = _read_email_options(message, without_unsubscribe(_read_own_headers(message)), files)
-    if cc or bcc:
-        options |= {"cc": [one.address for one in cc], "bcc": [one.address for one in bcc]}
-    return with_from(email | {"to": first.written, "email": options}, _read_from(message)), list(map(str, to))
 
 
 def can_arrive(email: NewNotification) -> bool:
@@ -149,18 +129,18 @@ def _list_shown_addresses(message: EmailMessage, name: str, recipients: list[Mai
     return list(filter(None, (one.shown() for one in recipients)))[:MAX_SHOWN]
 
 
-def _read_content(message: EmailMessage, *, keep_types: bool) -> tuple[NewNotification, list[Attachment]]:
+def _read_content(message: EmailMessage) -> tuple[NewNotification, list[Attachment]]:
     """The text and the html, and all that goes along."""
     subject = str(message.subject).strip()
     if len(subject) > MAX_SUBJECT_CHARS or "\0" in subject or not on_one_line(subject):
         subject = on_one_line(subject)  # other subjects stay as they are, for the fingerprint
     text: NewNotification = {"subject": subject[:MAX_SUBJECT_CHARS] or "(no subject)"}
-    files = [attachment_of(one, keep_type=keep_types) for one in message.attachments]
+    files = [attachment_of(one) for one in message.attachments]
     # The first text and the last HTML, which mail programs show (RFC 2046, section 5.1.4).
     for content, given in _list_alternatives(message):
         kind = given.partition(";")[0].strip().lower()
         if isinstance(content, Message):
-            files.append(attachment_of(content, keep_type=keep_types))
+            files.append(attachment_of(content))
         elif kind == "text/html":
             text["html"] = str(content).replace("\0", "") or text.get("html") or ""
         elif kind == "text/plain":
@@ -200,7 +180,7 @@ def _build_email_options(
     message: EmailMessage, email: NewNotification, files: list[Attachment]
 ) -> EmailOptions:
     """The option `email`, together with the message's own headers and files."""
-    own = _read_email_options(message, _read_own_headers(message), files)
+    own = _read_email_options(message, files)
     options = _merge_email_options(email.get("email") or {}, own)
     if not (email.get("request_id") or email.get("replace_key")):  # a retry may have another Message-ID
         options["headers"] = with_reference(options["headers"], _read_own_header(message, "message-id", ""))
@@ -215,11 +195,10 @@ def _read_from_name(message: EmailMessage) -> EmailOptions:
     return {"from_name": author["name"], "from_name_for": author["address"]}
 
 
-def _read_email_options(
-    message: EmailMessage, headers: dict[str, object], files: list[Attachment]
-) -> EmailOptions:
+def _read_email_options(message: EmailMessage, files: list[Attachment]) -> EmailOptions:
+    headers = _read_own_headers(message)
     entries = list(map(str, message.reply_to or ()))
-    if "reply-to" in map(str.lower, _read_own_headers(message)):
+    if "reply-to" in map(str.lower, headers):
         entries = [_read_own_header(message, "reply-to", "")]
     # Some versions of Python read the entry `ada@example.com <ada@example.com>` as two addresses.
     found = (dict.fromkeys(addresses_in(entry.strip(" ,"))) for entry in entries)

@@ -2,9 +2,6 @@
 
 A row contains one part of an email, which Tidings accepts whole or not at all. The row's id is the part's
 idempotency key, unless the message has a `request_id`.
-
-A process of release 0.1 sends a row as one request, always with the row's id as the key. One invalid
-address then fails the whole row, and the message's `request_id` does not prevent a repeat.
 """
 
 import logging
@@ -154,7 +151,7 @@ def _send_once(email: WaitingEmail, part: NewNotification, tidings: Tidings) -> 
     try:
         return parts.send(part, tidings)
     except Refused as refused:
-        # Only this row has the key. It was accepted before, with another sender or by a build before 1.0.
+        # Only this row has the key. It was accepted before, in another form, such as with another sender.
         if refused.code != parts.REUSED or _has_key(email, part):
             raise
     return None
@@ -181,7 +178,7 @@ def _is_about_the_email(error: TidingsError) -> bool:
 
 def _part_in(email: WaitingEmail) -> NewNotification:
     part: NewNotification = msgspec.json.decode(email.notification)
-    # Builds before 1.0 wrote no `shown_to`. They sent each row with its id, whatever its `request_id` is.
+    # A stored row without `shown_to` may have been sent with its id as the key, whatever its `request_id` is.
     return part if "shown_to" in part.get("email", {}) else part | {"request_id": str(email.id)}
 
 

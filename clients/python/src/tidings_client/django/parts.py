@@ -10,7 +10,7 @@ With the header `Idempotency-Key`, the first key has that hash too, so that it a
 
 import re
 from contextlib import suppress
-from typing import Any, cast
+from typing import cast
 from uuid import NAMESPACE_URL, UUID, uuid5
 
 import msgspec
@@ -62,7 +62,7 @@ def split(part: NewNotification, error: TidingsError) -> list[NewNotification]:
 def notifications_of(part: NewNotification) -> list[NewNotification]:
     """The fields that the notification of each recipient has for itself."""
     own: NewNotification = {"dedupe_key": key} if (key := part.get("dedupe_key")) else {}
-    # With a list, gateways of every release apply a `dedupe_key` to each recipient.
+    # A gateway of 1.4 applies a `dedupe_key` to each recipient only if `to` is a list.
     as_list = bool(own) and not isinstance(part["to"], str)
     return [
         own | {"to": [one] if as_list else one, "request_id": _key_of(part, one)}
@@ -84,9 +84,6 @@ def send(part: NewNotification, tidings: Tidings) -> UUID | None:
         # `security` has a sender that the key cannot use, or had one at the first attempt.
         if RECOGNISED not in part.get("metadata", {}) or refused.code not in {REUSED, "sender_not_allowed"}:
             raise
-        if refused.code == REUSED:  # an earlier client has not made such a reset confidential
-            with suppress(Refused):
-                return _send_part(part | {"category": DEFAULT_CATEGORY}, tidings)
     return _send_part(as_transactional(part), tidings)
 
 
@@ -131,15 +128,6 @@ def masked_recipients(part: NewNotification) -> str:
 def first_key(email: NewNotification, key: str) -> str:
     """The idempotency key of the first recipient of a message with this key."""
     return _derive_key(key, _hash_of(email, recipients_of(email)[0]))
-
-
-def is_used(key: str, tidings: Tidings) -> bool:
-    """Whether a notification has this idempotency key. Unlike a search, a dry run needs no further scope."""
-    probe = {"request_id": key, "channel": "email", "user_id": "none", "template_id": "none"}
-    with suppress(Refused):  # the test double has no dry runs
-        found = tidings._call_api(dict[str, Any], "POST", "/v1/notifications/dry-run", probe)  # noqa: SLF001 - our own
-        return bool(found.get("replay_of"))
-    return False
 
 
 def part_for(email: NewNotification, to: str | list[str]) -> NewNotification:

@@ -12,8 +12,7 @@ from tidings_client.errors import Refused
 from tidings_client.options import EmailOptions, NewNotification
 from tidings_client.sync import Tidings
 
-# These entries of `metadata` exist until the notification is sent. In the outbox, a process with an earlier
-# release may find them. It sends them too, and the address gets the replies.
+# These entries of `metadata` exist until the notification is sent.
 FROM: Final = "tidings_client.from"
 GETS_REPLIES: Final = "tidings_client.from_gets_replies"
 KEY_FOR_EACH: Final = "tidings_client.key_for_each"
@@ -47,7 +46,7 @@ def with_from(notification: NewNotification, from_email: str) -> NewNotification
 
 
 def as_sent(notification: NewNotification) -> NewNotification:
-    """The notification without the notes, and without empty lists that builds before 1.0 did not send."""
+    """The notification without the notes, and without empty lists of shown addresses."""
     plain = notification.copy()
     options = plain.get("email", EmailOptions()).items()
     kept = {name: value for name, value in options if value or not name.startswith("shown_")}
@@ -64,7 +63,7 @@ def addresses_in(header: str) -> list[str]:
 
 
 def one_or_all(addresses: list[str]) -> str | list[str]:
-    """Addresses for replies. A single one is not in a list, as in requests of builds before 1.0."""
+    """Addresses for replies. A single one is not in a list, because stored fingerprints have it so."""
     return addresses[0] if len(addresses) == 1 else addresses
 
 

@@ -17,7 +17,6 @@ from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.gateway.history.explain.examples import DRY_RUN_ANSWER
 from tidings.gateway.sending.accept import examples
 from tidings.gateway.sending.accept.acceptance import (
-    MAX_BYTES_WITHOUT_THREAD,
     Acceptance,
     RequestAcceptor,
     Submission,
@@ -125,10 +124,7 @@ async def send_notification(
     notification = read_notification(data)
     key = None if idempotency_key is None else read_key(idempotency_key)
     usage = usage_of(request)
-    body = await request.body()
-    one = Submission(
-        notification, key, request.user, usage, body=body if len(body) <= MAX_BYTES_WITHOUT_THREAD else None
-    )
+    one = Submission(notification, key, request.user, usage)
     if dry_run or is_dry_run(request):
         current_traffic_class.set(one.traffic_class)
         return Response(await dry_runs.run(notification, key, request.user, usage), status_code=200)

@@ -136,15 +136,14 @@ class AcceptFastPath:
 
     def _parse_submission(self, request: FastPathRequest, caller: Principal) -> Submission | None:
         """Parse a request. None leaves it to the framework: it is invalid, or would delay its group."""
-        body = request.body
         try:
-            notification = read_as(BaseNotification, decode_json(body))
+            notification = read_as(BaseNotification, decode_json(request.body))
         except ProblemError, ValueError, RecursionError:  # msgspec's errors are ValueErrors
             return None
         if notification.is_for_several or has_links(notification):
             return None
         usage = RateLimitUsage(self._limits, caller)
-        return Submission(notification, None, caller, usage, request.log_ids, body=body)
+        return Submission(notification, None, caller, usage, request.log_ids)
 
 
 def _accepted_response(accepted: Acceptance, usage: RateLimitUsage) -> FastPathResponse:

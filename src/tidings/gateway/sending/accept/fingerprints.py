@@ -82,18 +82,6 @@ def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | No
     return sha256(encoded).digest()
 
 
-def legacy_fingerprint_of(body: bytes, key: str) -> bytes | None:
-    """Hash a request as releases before 1.0 could, to recognise a retry whose original they stored.
-
-    Unlike the current hash, it includes a locale's extensions, such as `-u-hc-h23`. None if `body` cannot be
-    decoded.
-    """
-    try:
-        return fingerprint_of(msgspec.json.decode(body, type=NewNotification), key)
-    except ValueError, RecursionError:
-        return None
-
-
 def encode_storable(request: msgspec.Struct) -> bytes:
     """Encode a request or message as JSON, and check that PostgreSQL and the broker can store it.
 
