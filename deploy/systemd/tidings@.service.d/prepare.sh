@@ -1,6 +1,7 @@
 #!/bin/sh
 # Prepares the start of a unit, as root: prepare.sh SERVICE RELEASE SECRETS
 # The exit codes are those of ExecCondition=: 0 starts the service, 1 skips it, and 255 is a failure.
+# systemd's credentials are not used: systemd 250 needs each one named, so every new secret would need a drop-in.
 service=$1 tidings=$2/bin/tidings secrets=$3
 copies=$RUNTIME_DIRECTORY
 variables=$RUNTIME_DIRECTORY.env

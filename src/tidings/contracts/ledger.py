@@ -1,4 +1,7 @@
-"""The keys of the delivery ledger in Redis, where workers claim sends and the gateway decides cancels."""
+"""The keys of the delivery ledger in Redis, where workers claim sends and the gateway decides cancels.
+
+The ledger stores no addresses, because an erasure would have to find them there.
+"""
 
 from typing import Final
 from uuid import UUID

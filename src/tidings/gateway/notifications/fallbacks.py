@@ -1,4 +1,8 @@
-"""Decides whether a fallback is sent, from the state of the notification on the first channel."""
+"""Decides whether a fallback is sent, from the state of the notification on the first channel.
+
+Only workers know a user's quiet hours and the provider of a send, so these facts come with their reports.
+Acceptance could not decide them, because preferences and providers may change before the send.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,4 +1,7 @@
-"""SQL for the causes of suppressed email addresses, which decide which emails are still sent."""
+"""SQL for the causes of suppressed email addresses, which decide which emails are still sent.
+
+The day's one try is claimed in the entry's row, so workers agree without Redis.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Final

@@ -1,4 +1,8 @@
-"""Reading notifications and their timelines from PostgreSQL."""
+"""Reading notifications and their timelines from PostgreSQL.
+
+Planning a search for all weeks takes longer than running it. So connections keep their plans, unless the
+best index depends on the values.
+"""
 
 from collections.abc import Sequence
 from datetime import timedelta

@@ -3,6 +3,9 @@
 Concurrent requests of one traffic class are accepted together, in the steps of `api.py`.
 Requests with a query, special headers, a large body, several recipients or a download go to the framework. So
 do those that cannot be read or lack a valid credential, because it explains the error.
+
+After a busy group, the next one waits briefly for the same callers. Otherwise the first caller that returns
+would pay for all round trips alone.
 """
 
 import asyncio

@@ -1,4 +1,8 @@
-"""SQL for imported unsubscribes, bounces and complaints."""
+"""SQL for imported unsubscribes, bounces and complaints.
+
+They are stored at the address, and add no users. A user would get the broadcasts of all other categories,
+although the file only says that this person has left.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

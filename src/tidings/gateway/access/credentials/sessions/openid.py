@@ -1,6 +1,8 @@
 """Reads the person and their role from an ID token.
 
 OpenID Connect Core 1.0, section 3.1.3.7, https://openid.net/specs/openid-connect-core-1_0.html
+
+The role applies until the session ends. If each request asked the provider, every page would depend on it.
 """
 
 import hmac
