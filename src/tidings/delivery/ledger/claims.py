@@ -13,7 +13,6 @@ from tidings.contracts.stored_details import SENT_AGAIN
 from tidings.delivery.channel import OutboundMessage, Provider, Reservation
 from tidings.delivery.ledger.arbiter import ClaimArbiter, SendClaimRequest
 from tidings.delivery.ledger.entries import (
-    COPIES_FOLLOW,
     FORGOTTEN,
     REPLACED_BEFORE,
     STOPPED_IN_DOUBT,
@@ -266,15 +265,6 @@ class SendClaim:
             remark = f"{SENT_AGAIN}{self._resend_reason}, so it may have arrived before]"
             detail = f"{(detail or '')[: DETAIL_CHARS - len(remark) - 1]} {remark}".strip()
         return structs.replace(response, detail=detail, attempt=self._attempt, apart=self._outbound.apart)
-
-    def changes_for(self, record: ProviderAccepted) -> list[EntryChange]:
-        """The ledger updates that record an accepted message, and its cc or bcc copies still to be sent."""
-        changes = [EntryChange(self.entry_key, record)]
-        due = [key for key in record.apart if not isinstance(self._outbound.copies[key], Failed)]
-        if due:
-            second = structs.replace(record, deferred=tuple(due))
-            changes.append(EntryChange(entry_key_of(self._id, COPIES_FOLLOW), second))
-        return changes
 
     async def finish_unaccepted(self, response: Refused | Held) -> ProviderAccepted | Refused | Held:
         """Release the right to send a message that no provider has accepted, and return the final response.

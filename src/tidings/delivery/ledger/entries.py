@@ -13,10 +13,7 @@ from tidings.contracts.ledger import CANCELLED, IN_BATCH, REPLACED, ledger_key
 from tidings.delivery.outcome import Cancelled, Failed, ProviderAccepted, Suppressed
 
 COPIES_FOLLOW: Final = "to"
-"""The field of a second record of an email, for workers that know no `apart` and would drop those copies.
-
-It lists them as deferred. Such a worker finds no address for this field, so it retries and sends nothing.
-"""
+"""A field that stored entries of emails with copies may have. It repeats their record, and is not a send."""
 REPLACED_BEFORE: Final = Suppressed(Reason.DIGESTED, "An earlier attempt found that it has to be replaced")
 STOPPED_IN_DOUBT: Final = Failed(
     Reason.OUTCOME_UNKNOWN, "An earlier attempt may have arrived. It is not sent again: it was withdrawn"

@@ -151,7 +151,7 @@ class LedgerBatcher:
                 self.providers_are_slow = at - send.claimed_at > SLOW_SECONDS
                 record = send.claim.finish_accepted(response)
                 batch.accepted[send] = record
-                batch.changes += send.claim.changes_for(record)
+                batch.changes.append(EntryChange(send.claim.entry_key, record))
             else:
                 self.resume()  # the breaker counts failures in a row
                 send.end(response)

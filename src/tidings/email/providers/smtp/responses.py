@@ -26,12 +26,9 @@ _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f]+")
 
 
 def accepted_response(
-    provider: str, reply: SmtpReply, envelope: Envelope, replies: Sequence[SmtpReply], apart: Sequence[str]
+    provider: str, reply: SmtpReply, envelope: Envelope, replies: Sequence[SmtpReply]
 ) -> ProviderAccepted:
-    """The response for an accepted body. `replies` are those to RCPT; the detail names rejected copies.
-
-    Copies that go `apart` also count as deferred, so that workers which know only that list send them.
-    """
+    """The response for an accepted body. `replies` are those to RCPT; the detail names rejected copies."""
     detail = str(reply)
     recipients = envelope.recipients
     deferred = []
@@ -45,9 +42,12 @@ def accepted_response(
         )
         deferred = [envelope.copies[to] for to, one in rejected if defers_recipient(one.code, one.text)]
         refused = [key for to, _ in rejected if (key := envelope.copies[to]) not in deferred]
-    later = (*deferred, *apart)
     return ProviderAccepted(
-        provider=provider, detail=to_detail(detail), at=now(), deferred=later, rejected=tuple(refused)
+        provider=provider,
+        detail=to_detail(detail),
+        at=now(),
+        deferred=tuple(deferred),
+        rejected=tuple(refused),
     )
 
 

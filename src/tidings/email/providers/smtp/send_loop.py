@@ -207,7 +207,7 @@ class SendLoop:
         self._following = following
         reply = await session.send_body(mail, self._data_seconds, following.mail if following else None)
         self._scheduler.record_duration(self._priority, monotonic() - since)
-        return accepted_response(self._pool.name, reply, mail.envelope, replies, email.send.outbound.apart)
+        return accepted_response(self._pool.name, reply, mail.envelope, replies)
 
     async def _will_be_denied(self, email: QueuedEmail) -> bool:
         return email.send.is_stopped or (self._pool.expects_cancels and await email.send.is_cancelled())
