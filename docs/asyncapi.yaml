@@ -310,21 +310,6 @@ channels:
           exclusive: false
           autoDelete: false
         bindingVersion: 0.3.0
-  callbacks.queue:
-    address: callbacks.queue
-    description: Behind the direct exchange `notifications.direct`, routing key `callbacks`
-    messages:
-      CallbackOrder:
-        $ref: '#/components/messages/CallbackOrder'
-    bindings:
-      amqp:
-        is: queue
-        queue:
-          name: callbacks.queue
-          durable: true
-          exclusive: false
-          autoDelete: false
-        bindingVersion: 0.3.0
   failed.queue:
     address: failed.queue
     description: Behind the direct exchange `notifications.dead`, routing key `failed`
@@ -778,29 +763,6 @@ operations:
       amqp:
         ack: true
         bindingVersion: 0.3.0
-  send.callbacks.queue:
-    action: send
-    channel:
-      $ref: '#/channels/callbacks.queue'
-    summary: By gateway
-    messages:
-    - $ref: '#/channels/callbacks.queue/messages/CallbackOrder'
-    bindings:
-      amqp:
-        deliveryMode: 2
-        mandatory: true
-        bindingVersion: 0.3.0
-  receive.callbacks.queue:
-    action: receive
-    channel:
-      $ref: '#/channels/callbacks.queue'
-    summary: By gateway
-    messages:
-    - $ref: '#/channels/callbacks.queue/messages/CallbackOrder'
-    bindings:
-      amqp:
-        ack: true
-        bindingVersion: 0.3.0
   send.failed.queue:
     action: send
     channel:
@@ -928,20 +890,6 @@ components:
               at: '2026-11-20T09:30:00Z'
               retries: 0
             devices: 1
-    CallbackOrder:
-      name: CallbackOrder
-      summary: Send an event to a callback endpoint
-      correlationId:
-        location: $message.header#/x-correlation-id
-      headers:
-        $ref: '#/components/schemas/Headers'
-      payload:
-        $ref: '#/components/schemas/CallbackOrder'
-      examples:
-      - payload:
-          schema: 1
-          delivery_id: 01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a
-          attempt: 1
     DeadLetter:
       name: DeadLetter
       summary: A message of any kind that could not be handled, unchanged
@@ -955,7 +903,6 @@ components:
         - $ref: '#/components/schemas/StatusReport'
         - $ref: '#/components/schemas/ReceiptReport'
         - $ref: '#/components/schemas/TicketReport'
-        - $ref: '#/components/schemas/CallbackOrder'
         - description: or any other body, byte for byte
   schemas:
     DeliveryMessage:
@@ -2139,24 +2086,6 @@ components:
       - provider
       - device_id
       - at
-    CallbackOrder:
-      title: CallbackOrder
-      description: A request to post an event from the gateway's tables now. Only builds before 1.0 publish
-        it.
-      type: object
-      properties:
-        schema:
-          enum:
-          - 1
-          default: 1
-        delivery_id:
-          type: string
-          format: uuid
-        attempt:
-          type: integer
-      required:
-      - delivery_id
-      - attempt
     Headers:
       type: object
       properties:

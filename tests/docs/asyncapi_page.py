@@ -13,7 +13,6 @@ import yaml
 from docs.release import RELEASE
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import (
-    CallbackOrder,
     DeliveryMessage,
     Receipt,
     ReceiptKind,
@@ -23,7 +22,6 @@ from tidings.contracts.messages import (
 )
 from tidings.contracts.push import PushTicket, TakenPush, TicketReport
 from tidings.contracts.queues import (
-    CALLBACKS_QUEUE,
     FAILED_QUEUE,
     RECEIPTS_QUEUES,
     STATUS_QUEUE,
@@ -133,7 +131,6 @@ MESSAGES = (
             ],
         ),
     ),
-    Message(CallbackOrder, "Send an event to a callback endpoint", CallbackOrder(delivery_id=_ID, attempt=1)),
 )
 
 
@@ -151,7 +148,6 @@ _USES = {
     STATUS_QUEUE: Use("StatusReport", "email, push", "gateway"),
     **{name: Use("ReceiptReport", channel, channel) for channel, name in RECEIPTS_QUEUES.items()},
     TICKETS_QUEUE: Use("TicketReport", "push", "push"),
-    CALLBACKS_QUEUE: Use("CallbackOrder", "gateway", "gateway"),
     FAILED_QUEUE: Use("DeadLetter", "every service that consumes messages", "gateway"),
 }
 

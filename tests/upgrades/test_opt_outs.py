@@ -1,4 +1,4 @@
-"""Opt-outs from before they had a table, and those that the first release has stored since."""
+"""Opt-outs from before they had a table."""
 
 from uuid import uuid4
 
@@ -53,14 +53,3 @@ async def test_opt_outs_of_recipients(users_connection, users_service):
 
         await eventually(noted)
         assert await gets_news(client, await add(client, "Ada@example.com")) is False
-
-
-async def test_opt_outs_from_an_earlier_process(users_connection, users_service):
-    """An opt-out that the first release has stored after the migration has the same effect."""
-    async with users_service() as client:
-        user_id = await store(users_connection, "ada@example.com", REFUSED, "recipient")
-        await client.put(f"/users/{user_id}/preferences", json={})
-        assert await gets_news(client, user_id) is False
-    async with users_service() as client:
-        await client.delete(f"/users/{user_id}")
-        assert await gets_news(client, await add(client, "ada@example.com")) is False

@@ -8,7 +8,6 @@ import pytest
 
 from support.servers import SERVICE_SECRET
 from tidings.client.internal.links import preferences_path
-from tidings.kit.postgres.urls import connected
 from users.pages import page_of
 
 AddUser = Callable[..., Awaitable[str]]
@@ -39,15 +38,6 @@ async def test_digest_of_a_category(users: httpx.AsyncClient) -> None:
     assert (await users.put("/categories/likes", json={"digest": None})).json()["digest"] is None
     known = (await users.post("/contacts", json={"user_ids": []})).json()["categories"]
     assert known["comments"]["digest"] == DIGEST
-
-
-async def test_required_category_with_leftover_digest(users: httpx.AsyncClient, module_database: str) -> None:
-    """If an earlier release made a category required and left its digest, the digest does not apply."""
-    created = await users.put("/categories/alerts", json={"name": "Alerts", "digest": DIGEST})
-    assert created.json()["digest"] == DIGEST
-    async with connected(module_database) as connection:
-        await connection.execute("update users.categories set required = true where id = 'alerts'")
-    assert (await users.get("/categories/alerts")).json()["digest"] is None
 
 
 @pytest.mark.parametrize(

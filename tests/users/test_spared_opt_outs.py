@@ -355,15 +355,3 @@ async def test_move_takes_no_suppression_of_another_address(users, connection):
     await identify(users, name, email=fresh_address(), phone=fresh_phone(), confirmed=True)
 
     assert await opt_outs_of(connection, ada) == set()
-
-
-async def test_choice_in_the_first_release_becomes_an_opt_out_of_its_user_alone(users, add_user, connection):
-    """That release only writes the preferences and the audit log."""
-    ada, bob = await add_user(), await add_user()
-    for user_id in (ada, bob):
-        await choose(users, user_id, "caller", email=False)
-
-    entry = "insert into audit_log values ($1, now(), 'recipient', 'preferences.changed', $2, '{}')"
-    await connection.execute(entry, uuid4(), ada)
-
-    assert [await opt_outs_of(connection, one) for one in (ada, bob)] == [{("email", "", None)}, set()]

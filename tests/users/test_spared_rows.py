@@ -357,11 +357,13 @@ async def test_former_addresses_outlast_the_changes_of_other_users(users, add_us
     assert dict(await connection.fetch(query, list(left))) == left
 
 
-async def test_opt_out_that_another_process_spreads_stays_due(users_app, connection):
-    """The job neither waits for it, nor deletes it."""
+async def test_opt_out_that_another_process_gives_up_is_spread(users_app, connection):
+    """The job runs only once, so it waits for that process instead of leaving the user to it."""
     locked, free = uuid4(), uuid4()
     await connection.execute("insert into opt_outs_to_spread values ($1), ($2)", locked, free)
     async with connection.transaction():
         await connection.execute("select from opt_outs_to_spread where user_id = $1 for update", locked)
-        await users_app.state.jobs.run("opt_outs")
-    assert [row["user_id"] for row in await connection.fetch("table opt_outs_to_spread")] == [locked]
+        spreading = asyncio.create_task(users_app.state.jobs.run("opt_outs"))
+        await until_waiting(connection, "opt_outs_to_spread")
+    await spreading
+    assert await connection.fetch("table opt_outs_to_spread") == []

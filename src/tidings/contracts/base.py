@@ -94,7 +94,7 @@ _fields = cache(structs.fields)  # msgspec reads the annotations again for each 
 def given(value: object) -> object:
     """The body of a request to another service: only the fields that differ from their defaults.
 
-    A process of an earlier release rejects fields that it does not know, even if they are null. A request
+    During a deploy, an older process rejects fields that it does not know, even if they are null. A request
     that is `as_written` keeps all fields that it was given.
     """
     if isinstance(value, list):

@@ -296,12 +296,4 @@ class ReceiptReport(msgspec.Struct, frozen=True, kw_only=True):
     opt_outs: list[AddressOptOut] = []
 
 
-class CallbackOrder(msgspec.Struct, frozen=True, kw_only=True):
-    """A request to post an event from the gateway's tables now. Only builds before 1.0 publish it."""
-
-    schema: Literal[1] = 1
-    delivery_id: UUID
-    attempt: int
-
-
 decode_message = msgspec.json.Decoder(DeliveryMessage).decode

@@ -11,7 +11,6 @@ from tidings.kit.broker.port import BrokerTopology, QueueSpec
 
 STATUS_QUEUE = "status.queue"
 TICKETS_QUEUE = "tickets.queue"
-CALLBACKS_QUEUE = "callbacks.queue"
 FAILED_QUEUE = "failed.queue"
 
 _LANES = {
@@ -79,7 +78,6 @@ def topology(
                 if one not in without
             ),
             QueueSpec(name=TICKETS_QUEUE, routing_key="tickets", service="push"),
-            QueueSpec(name=CALLBACKS_QUEUE, routing_key="callbacks", service="gateway", brief=True),
         ),
         failed_queue=FAILED_QUEUE,
         delays=tuple(sorted({FINEST_TIER, *delays})),

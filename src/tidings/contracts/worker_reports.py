@@ -14,7 +14,7 @@ class HeldMessages(msgspec.Struct, frozen=True, kw_only=True):
     """The messages that a worker has received and not settled. Brokers do not count them.
 
     `lowest_ids` contains the lowest id in each priority, or None if the worker holds no message. It is empty
-    if the worker has just started, or is of an earlier release.
+    if the worker has just started.
     """
 
     lowest_ids: dict[Priority, str | None] = {}

@@ -9,12 +9,6 @@ CREATE VIEW migrations AS
    FROM refuse_release_1() number(number);
 
 
-CREATE TABLE alembic_version (
-    version_num character varying(32) NOT NULL,
-    CONSTRAINT alembic_version_pkc PRIMARY KEY (version_num)
-);
-
-
 CREATE TABLE api_keys (
     id uuid NOT NULL,
     name text NOT NULL,
@@ -197,7 +191,6 @@ CREATE TABLE broadcasts (
     listing_at timestamptz,
     listed_after uuid,
     listed_up_to uuid,
-    looked_again boolean DEFAULT false NOT NULL,
     due_at timestamptz,
     watched boolean DEFAULT true NOT NULL,
     first_notification uuid,
@@ -215,7 +208,6 @@ CREATE TABLE broadcasts (
     retry_after uuid,
     retry_up_to uuid,
     warm_up_period jsonb,
-    skip_one_off boolean DEFAULT false NOT NULL,
     CONSTRAINT broadcasts_owner_key_key UNIQUE (owner, key),
     CONSTRAINT broadcasts_pkey PRIMARY KEY (id)
 );
@@ -230,12 +222,6 @@ CREATE TRIGGER revisions_are_redacted AFTER UPDATE OF message ON broadcasts
     EXECUTE FUNCTION redact_revisions();
 
 
-CREATE TABLE bundling (
-    by_default boolean NOT NULL
-);
-ALTER TABLE bundling REPLICA IDENTITY FULL;
-
-
 CREATE TABLE callback_deliveries (
     id uuid NOT NULL,
     endpoint_id uuid NOT NULL,
@@ -248,7 +234,6 @@ CREATE TABLE callback_deliveries (
     log jsonb DEFAULT '[]'::jsonb NOT NULL,
     created_at timestamptz NOT NULL,
     due_at timestamptz,
-    queued_at timestamptz,
     CONSTRAINT callback_deliveries_endpoint_id_event_id_key UNIQUE (endpoint_id, event_id),
     CONSTRAINT callback_deliveries_pkey PRIMARY KEY (id)
 );
@@ -262,7 +247,6 @@ CREATE INDEX callback_deliveries_of_destinations ON callback_deliveries ("substr
     WHERE (type = 'destination.removed');
 CREATE INDEX callback_deliveries_of_replies ON callback_deliveries (event_id) WHERE (type = 'reply.received');
 CREATE INDEX callback_deliveries_old ON callback_deliveries (created_at);
-CREATE INDEX callback_deliveries_out ON callback_deliveries (endpoint_id) WHERE (queued_at IS NOT NULL);
 CREATE INDEX callback_deliveries_undone ON callback_deliveries (endpoint_id, created_at)
     WHERE (status = ANY (ARRAY['failed', 'missed']));
 
@@ -379,12 +363,6 @@ CREATE TABLE digest_periods (
     followed_at timestamptz NOT NULL,
     CONSTRAINT digest_periods_pkey PRIMARY KEY (category)
 );
-
-
-CREATE TABLE earlier_release (
-    until timestamptz NOT NULL
-);
-ALTER TABLE earlier_release REPLICA IDENTITY FULL;
 
 
 CREATE TABLE erasures (
@@ -864,17 +842,13 @@ CREATE TABLE sessions (
     started_at timestamptz NOT NULL,
     ends_at timestamptz NOT NULL,
     secret_digest bytea,
-    owner text,
+    owner text NOT NULL,
     scopes text[] DEFAULT '{}'::text[] NOT NULL,
     CONSTRAINT sessions_digest_key UNIQUE (digest),
     CONSTRAINT sessions_pkey PRIMARY KEY (id),
     CONSTRAINT sessions_api_key_id_fkey FOREIGN KEY (api_key_id) REFERENCES api_keys(id) ON DELETE CASCADE
 );
 CREATE INDEX sessions_ending ON sessions (ends_at);
-CREATE TRIGGER sessions_name_their_secret BEFORE INSERT ON sessions
-    FOR EACH ROW
-    WHEN (((new.secret_digest IS NULL) AND (new.api_key_id IS NOT NULL)))
-    EXECUTE FUNCTION name_secret_of_session();
 
 
 CREATE TABLE shared_parts (
@@ -1148,16 +1122,6 @@ begin
     new.shared_part := null;
     update events set trace = whole_trace(trace, old.shared_part, subject), subject = null
     where notification_id = new.id and trace = '[]';
-    return new;
-end
-$$;
-
-
-CREATE FUNCTION name_secret_of_session() RETURNS trigger
-    LANGUAGE plpgsql
-    AS $$
-begin
-    new.secret_digest := (select digest from api_keys where id = new.api_key_id);
     return new;
 end
 $$;

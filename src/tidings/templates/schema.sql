@@ -7,12 +7,6 @@ CREATE VIEW migrations AS
    FROM refuse_release_1() number(number);
 
 
-CREATE TABLE alembic_version (
-    version_num character varying(32) NOT NULL,
-    CONSTRAINT alembic_version_pkc PRIMARY KEY (version_num)
-);
-
-
 CREATE TABLE applied_migrations (
     number text CONSTRAINT migrations_number_not_null NOT NULL,
     run_at timestamptz DEFAULT now() CONSTRAINT migrations_run_at_not_null NOT NULL,

@@ -15,12 +15,6 @@ ALTER TABLE address_salt REPLICA IDENTITY FULL;
 CREATE UNIQUE INDEX address_salt_by_salt ON address_salt (salt);
 
 
-CREATE TABLE alembic_version (
-    version_num character varying(32) NOT NULL,
-    CONSTRAINT alembic_version_pkc PRIMARY KEY (version_num)
-);
-
-
 CREATE TABLE applied_migrations (
     number text CONSTRAINT migrations_number_not_null NOT NULL,
     run_at timestamptz DEFAULT now() CONSTRAINT migrations_run_at_not_null NOT NULL,
@@ -68,11 +62,6 @@ CREATE INDEX audit_log_by_time ON audit_log (at);
 CREATE TRIGGER audit_log_is_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON audit_log
     FOR EACH STATEMENT
     EXECUTE FUNCTION refuse_change_of_audit_log();
-CREATE TRIGGER opt_outs_of_the_first_release AFTER INSERT ON audit_log
-    FOR EACH ROW
-    WHEN (((new.action = 'preferences.changed') AND (new.actor = 'recipient') AND (NOT (new.detail ?
-        'refused'))))
-    EXECUTE FUNCTION note_opt_outs();
 
 
 CREATE TABLE broadcast_lists (
@@ -495,9 +484,6 @@ CREATE TRIGGER erase_said_by AFTER UPDATE OF erased_at ON users
     FOR EACH ROW
     WHEN ((new.erased_at IS NOT NULL))
     EXECUTE FUNCTION erase_said_by();
-CREATE TRIGGER keep_frequencies BEFORE UPDATE OF preferences ON users
-    FOR EACH ROW
-    EXECUTE FUNCTION keep_frequencies();
 CREATE CONSTRAINT TRIGGER note_frequency AFTER UPDATE OF preferences ON users DEFERRABLE INITIALLY DEFERRED
     FOR EACH ROW
     WHEN ((frequencies_in(old.preferences) IS DISTINCT FROM frequencies_in(new.preferences)))
@@ -794,23 +780,6 @@ CREATE FUNCTION is_unconfirmed(confirmations jsonb, key text) RETURNS boolean
 $$;
 
 
-CREATE FUNCTION keep_frequencies() RETURNS trigger
-    LANGUAGE plpgsql
-    SET search_path TO 'users'
-    AS $$
-declare
-    chosen record;
-begin
-    for chosen in select * from jsonb_each(frequencies_in(old.preferences)) loop
-        if not new.preferences -> 'categories' -> chosen.key ? 'every' then
-            new.preferences = jsonb_set(new.preferences, array['categories', chosen.key, 'every'], chosen.value);
-        end if;
-    end loop;
-    return new;
-end
-$$;
-
-
 CREATE FUNCTION merged_name(said text, said_attributes jsonb, kept text, kept_attributes jsonb) RETURNS text
     LANGUAGE sql IMMUTABLE
     AS $$
@@ -867,22 +836,6 @@ begin
     perform pg_advisory_xact_lock(hashtext(current_schema || '.moves'));
     delete from moves where user_id = any(ids);
     insert into moves (user_id) select unnest(ids);
-    return null;
-end
-$$;
-
-
-CREATE FUNCTION note_opt_outs() RETURNS trigger
-    LANGUAGE plpgsql
-    SET search_path TO 'users'
-    AS $$
-begin
-    insert into opt_outs (subject, channel, category)
-    select uuid_send(users.id), refused.channel, refused.category
-    from users, refusals_in(preferences) as refused
-    where id = new.subject::uuid
-    on conflict do nothing;
-    insert into opt_outs_to_spread values (new.subject::uuid) on conflict do nothing;
     return null;
 end
 $$;

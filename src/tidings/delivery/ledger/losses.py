@@ -124,7 +124,7 @@ class LedgerLossDetector:
         times: the start of its data, its last restart, failover or eviction, its last unrecoverable loss, and
         since when a registered worker has failed to reconnect (1970 if none has).
         """
-        # Workers of release 1.0 only wrote the presence key, so a missing hash beside it is not a loss.
+        # The ledger that release 1.0 leaves has only the presence key, so a missing hash is not a loss.
         may_inherit = self._began_at is None
         moment = now().isoformat()
         times = await self._redis.eval(

@@ -8,7 +8,7 @@ from functools import partial
 
 from tidings.client.internal.changes import ChangeFeed
 from tidings.contracts.codes import Priority
-from tidings.contracts.queues import CALLBACKS_QUEUE, CRITICAL_QUEUES
+from tidings.contracts.queues import CRITICAL_QUEUES
 from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.notifications.callbacks.app import Callbacks, open_callbacks
 from tidings.gateway.notifications.callbacks.changes import POLL_SECONDS, UserChangePoller
@@ -22,7 +22,7 @@ from tidings.gateway.notifications.secrets import NEXT_SECRET, SecretsStore
 from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.notifications.storage.attachments import AttachmentStore
 from tidings.gateway.notifications.store import NotificationStore
-from tidings.gateway.parts import Connections, Parts, QueueConsumer
+from tidings.gateway.parts import Connections, Parts
 from tidings.kit.jobs import Job
 
 
@@ -63,7 +63,6 @@ async def open_notifications(
             callbacks=callbacks,
             attachments=attachments,
             provides=[callbacks, attachments],
-            consumers=[QueueConsumer(CALLBACKS_QUEUE, callbacks.dispatcher.take_over, concurrency=1)],
             jobs=[
                 *dispatch_jobs(dispatcher),
                 Job(

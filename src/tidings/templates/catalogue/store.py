@@ -192,7 +192,7 @@ _COMPILED = """
            coalesce(predates_1_0(forms), created_at <= before_1_0_until) as joins_texts
     from versions, installation where template_id = $1 and version = $2
 """
-# Only an email shows which release compiled it. No build before 1.0 can run beside the last migration of 1.1.
+# Only an email shows which release compiled it. Other versions are suspect up to the last migration of 1.1.
 _MAY_PREDATE_1_0 = """
     select coalesce(
         predates_1_0(forms), created_at < (select run_at from applied_migrations where number = '0013')

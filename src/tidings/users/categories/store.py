@@ -170,9 +170,7 @@ async def _check_sender(connection: Connection, sender: str | None) -> None:
 
 
 def _to_category(row: asyncpg.Record) -> Category:
-    # A build before 1.0 may have made the category required, and left its digest in the row.
-    digest = None if row["required"] else row["digest"]
-    return msgspec.convert({**row, **row["channels"], "digest": digest}, Category)
+    return msgspec.convert({**row, **row["channels"]}, Category)
 
 
 def _built_in(category_id: str) -> Conflict:

@@ -135,12 +135,12 @@ async def test_people_with_the_same_name(gateway: httpx.AsyncClient, provider: O
 async def test_endpoints_stored_under_a_name(
     gateway: httpx.AsyncClient, provider: OpenIdProviderProcess, admin: asyncpg.Connection
 ) -> None:
-    """Endpoints that the previous release stored under an address belong to the person with it."""
+    """Endpoints that a build before 1.0 stored under an address belong to the person with it."""
     token = f"tdg_session_{uuid4()}"
     await admin.execute(
         """
-        insert into sessions (id, digest, person, role, started_at, ends_at)
-        values ($1, $2, 'mary@example.com', 'operator', now(), now() + interval '1 hour')
+        insert into sessions (id, digest, person, owner, role, started_at, ends_at)
+        values ($1, $2, 'mary@example.com', 'mary@example.com', 'operator', now(), now() + interval '1 hour')
         """,
         *(uuid4(), sha256(token.encode()).digest()),
     )

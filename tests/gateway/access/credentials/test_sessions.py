@@ -1,8 +1,5 @@
 """Console sessions: their permissions, and when they end."""
 
-from hashlib import sha256
-from uuid import uuid4
-
 import asyncpg
 import httpx
 
@@ -65,23 +62,6 @@ async def test_sessions_end_with_their_secret(
     assert [answer.status_code for answer in answers] == [401] * 4 + [200] * 2
     listed = (await gateway.get(SESSIONS)).json()["sessions"]
     assert len([one for one in listed if one["api_key_id"] == key["id"]]) == 1
-
-
-async def test_sessions_of_the_previous_release(
-    gateway: httpx.AsyncClient, new_key: NewKey, admin: asyncpg.Connection
-) -> None:
-    """They end with their secret too, because old gateways that do not store it may run during an upgrade."""
-    key, token = await new_key(), f"tdg_session_{uuid4()}"
-    await admin.execute(
-        """
-        insert into sessions (id, digest, person, api_key_id, started_at, ends_at)
-        values ($1, $2, 'Ada', $3, now(), now() + interval '1 hour')
-        """,
-        *(uuid4(), sha256(token.encode()).digest(), key["id"]),
-    )
-    assert (await gateway.get(CURRENT, headers=bearer(token))).status_code == 200
-    await gateway.post(f"/v1/api-keys/{key['id']}/rotate", json={"overlap_seconds": 0})
-    assert status_and_code(await gateway.get(CURRENT, headers=bearer(token))) == (401, "unknown_api_key")
 
 
 async def test_session_expires(open_gateway: OpenGateway, admin: asyncpg.Connection, new_key: NewKey) -> None:

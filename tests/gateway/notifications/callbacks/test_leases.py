@@ -18,15 +18,13 @@ from support.servers import PATIENCE
 from support.serving import service_process
 from support.timeouts import TIMEOUT
 from tidings.contracts.callbacks import CallbackAttempt
-from tidings.contracts.messages import CallbackOrder
-from tidings.contracts.queues import CALLBACKS_QUEUE, topology
+from tidings.contracts.queues import topology
 from tidings.gateway.app import open_app
 from tidings.gateway.notifications.callbacks.adaptive_limiter import INITIAL_LIMIT, SMALLEST_SAMPLE
 from tidings.gateway.notifications.callbacks.lease_store import AttemptOutcome, Lease, LeaseStore
 from tidings.gateway.notifications.callbacks.rules import policy_of
 from tidings.gateway.notifications.callbacks.sender import PostResult
 from tidings.kit.broker import open_broker
-from tidings.kit.broker.port import Message
 from tidings.kit.ids import new_id, now
 
 pytestmark = pytest.mark.expensive
@@ -99,26 +97,6 @@ async def test_stopping_gateway_releases_its_endpoints(
             is None
         )
     assert len(hook.got) == 2
-
-
-async def test_queued_event_of_earlier_release_is_posted(
-    own_gateway: OwnGateway, caller: Caller, hooks: Hooks
-) -> None:
-    """An event that an earlier release has leased and queued does not wait for the end of that lease."""
-    hook = hooks.new()
-    endpoint = await caller.add(hook, enabled=False)
-    await caller.sent()
-    await caller.wait_for(endpoint, missed=1)
-    delivery_id = await own_gateway.admin.fetchval(
-        "update callback_deliveries set status = 'pending', queued_at = now(), "
-        "due_at = now() + interval '1 day' where endpoint_id = $1 returning id",
-        UUID(endpoint["id"]),
-    )
-    await caller.ask(endpoint, "resume")
-    order = msgspec.json.encode(CallbackOrder(delivery_id=delivery_id, attempt=1))
-    await caller.broker.publish(CALLBACKS_QUEUE, [Message(f"{delivery_id}:1", order)])
-    await caller.wait_for(endpoint, delivered=1)
-    assert len(hook.got) == 1
 
 
 async def test_plans_from_a_small_table_use_the_right_indexes(open_own_gateway: OpenOwnGateway) -> None:

@@ -14,7 +14,6 @@ from tidings.contracts.callbacks import (
 )
 from tidings.contracts.changes import Changes
 from tidings.contracts.codes import Channel
-from tidings.contracts.messages import CallbackOrder
 from tidings.contracts.replies import Reply
 from tidings.gateway.notifications.callbacks.delivery_store import DeliveryStore
 from tidings.gateway.notifications.callbacks.lease_store import AttemptOutcome, Lease, LeaseStore
@@ -64,7 +63,6 @@ async def test_recovering(rows):
             "waiting": {},
             **{f"waiting, {name}": one for name, one in spared.items()},
             "untried": {"attempts": 0},
-            "being posted": {"queued_at": PAST},
         },
         endpoint_id=endpoints["own"],
         attempts=1,
@@ -82,16 +80,15 @@ async def test_recovering(rows):
 
 
 async def test_resending(rows):
-    """It repeats one event of the endpoint. One that waits keeps its attempts, and a running one its time."""
+    """It repeats one event of the endpoint. One that waits keeps its attempts."""
     endpoint_id = new_id()
     cases = await rows.add(
         "callback_deliveries",
         {
-            "delivered": {"status": "delivered", "queued_at": PAST},
+            "delivered": {"status": "delivered"},
             "not asked": {"status": "delivered"},
             "of another endpoint": {"status": "delivered", "endpoint_id": new_id()},
             "waiting": {},
-            "being posted": {"queued_at": PAST},
         },
         endpoint_id=endpoint_id,
         attempts=2,
@@ -102,8 +99,8 @@ async def test_resending(rows):
         await store.resend(endpoint_id, one, actor="shop")
 
     assert await cases.changed() == {"delivered", "waiting"}
-    found = await cases.read("(attempts, due_at <= now(), queued_at)")
-    assert (found["delivered"], found["waiting"]) == ((0, True, None), (2, True, None))
+    found = await cases.read("(attempts, due_at <= now())")
+    assert (found["delivered"], found["waiting"]) == ((0, True), (2, True))
     assert await store.find(endpoint_id, cases["of another endpoint"]) is None
 
 
@@ -264,18 +261,6 @@ async def test_stopped_endpoint_is_announced_to_its_owner(rows):
 
     assert await read_told(rows, cases, "callback_endpoint.disabled") == {"listening"}
     assert (await cases.read("status"))["suspended"] == "suspended"
-
-
-async def test_taking_over_from_the_broker(rows):
-    """A message of an earlier release only makes its own attempt of a pending event due."""
-    cases = await rows.add(
-        "callback_deliveries",
-        {"pending": {}, "not asked": {}, "attempted": {"attempts": 1}, **DONE},
-        due_at=FUTURE,
-    )
-    for one in cases.without("not asked"):
-        await LeaseStore(rows.database, POLICY).take_over(CallbackOrder(delivery_id=one, attempt=1))
-    assert await cases.changed() == {"pending"}
 
 
 async def test_broadcast_is_announced_to_its_owner(rows):

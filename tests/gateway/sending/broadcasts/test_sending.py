@@ -120,23 +120,6 @@ async def test_request_of_a_newer_release(caster: Caster, audience: Audience, ad
     await admin.execute("delete from broadcasts where id = $1", UUID(broadcast_id))  # it cannot be listed
 
 
-async def test_earlier_release_asks_to_read_the_audience_again(
-    caster: Caster, audience: Audience, admin: asyncpg.Connection
-):
-    """Users who joined after the start are left out, even if an older gateway wants them read again."""
-    await audience.join(*people(1))
-    broadcast_id = await caster.send(audience)
-    made = await caster.created(broadcast_id, 1)
-    (late,) = await audience.join(*people(1))
-    again = """
-        update broadcasts set looked_again = true, listed_after = null, listed_up_to = $2, listing_at = now()
-        where id = $1
-        """
-    await admin.execute(again, UUID(broadcast_id), UUID(late))
-    await caster.report(made)
-    await caster.wait_for(broadcast_id, "finished", people=1, sent=1)
-
-
 async def test_personal_text(caster: Caster, audience: Audience, world: World, admin: asyncpg.Connection):
     """Templates can print the name and the attributes of each recipient, also after a pause."""
     newsletter = f"newsletter-{audience.id}"

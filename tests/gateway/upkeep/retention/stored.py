@@ -51,6 +51,7 @@ class Stored:
         )
         for table in ("notifications", "events"):
             await self.connection.execute(f"alter table {table}_{week.suffix} owner to {owner}")
+        await self.connection.execute(f"alter table events_{week.suffix} replica identity full")
         return week.suffix
 
     async def notification(

@@ -41,20 +41,8 @@ async def test_replaced_week_has_a_replica_identity(opened: OpenGateway, stored:
     assert await tables_without_identity(stored) == []
 
 
-async def test_week_in_use_gets_its_identity_later(opened: OpenGateway, stored: Stored) -> None:
-    """A partition of an older release is left alone during a backup, and changed afterwards."""
-    week = await stored.week(days_ago(20))
-    async with opened() as gateway:
-        async with stored.connection.transaction():
-            await stored.count(f"events_{week}")
-            await gateway.run("retention")
-        assert await tables_without_identity(stored) == [f"events_{week}"]
-        await gateway.run("retention")
-    assert await tables_without_identity(stored) == []
-
-
 async def test_erasure_under_a_publication(opened: OpenGateway, stored: Stored, world: World) -> None:
-    """A user's history is erased, also in a partition of an older release, and counts are added up."""
+    """A user's history is erased, also in an earlier week, and counts are added up."""
     await stored.week(days_ago(20))
     await stored.connection.execute("create publication changes for all tables")
     user_id = await world.add_user(email=fresh_address())

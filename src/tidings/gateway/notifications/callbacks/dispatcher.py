@@ -5,17 +5,13 @@ from time import monotonic
 from typing import Final
 from uuid import UUID
 
-import msgspec
 from cachetools import TTLCache
 
-from tidings.contracts.codes import Reason
-from tidings.contracts.messages import CallbackOrder
 from tidings.gateway.notifications.callbacks.adaptive_limiter import AdaptiveLimiter
 from tidings.gateway.notifications.callbacks.endpoint_queue import EndpointQueue
 from tidings.gateway.notifications.callbacks.lease_store import LeaseStore
 from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
 from tidings.gateway.notifications.callbacks.sender import CallbackSender
-from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Reject, Settlement
 from tidings.kit.errors import Unavailable
 from tidings.kit.jobs import Wakeup
 
@@ -24,7 +20,6 @@ LINGER_SECONDS: Final = 0.1
 RENEW_SECONDS: Final = 0.25
 """The longest time between rounds while requests are open. A round also finds events of other gateways."""
 KEEP_LIMITER_SECONDS: Final = 300
-DATABASE_DOWN_SECONDS: Final = 1.0
 
 
 class CallbackDispatcher:
@@ -102,14 +97,3 @@ class CallbackDispatcher:
                     break
                 until = 0
         self.wakeup.clear()
-
-    async def take_over(self, delivery: Delivery) -> Settlement:
-        """Handle a callback that a build before 1.0 has published to the broker: make it due in the table."""
-        try:
-            await self._store.take_over(msgspec.json.decode(delivery.message.body, type=CallbackOrder))
-        except msgspec.DecodeError as error:
-            return Reject(Reason.MALFORMED_MESSAGE, str(error))
-        except Unavailable:
-            return Delay(DATABASE_DOWN_SECONDS, counted=False)
-        self.wakeup.wake()
-        return Acknowledge()

@@ -12,7 +12,6 @@ from typing import Final, NamedTuple
 from uuid import UUID
 
 from tidings.contracts.callbacks import DeliveryStatus, EndpointNews, EndpointStatus
-from tidings.contracts.messages import CallbackOrder
 from tidings.contracts.stored_details import ENDPOINT_GONE
 from tidings.gateway.notifications.callbacks.recorder import record_endpoint_stopped
 from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
@@ -165,15 +164,6 @@ class LeaseStore:
                 await connection.execute(_RESET_FAILURES, key)
             await self._record_failures(connection, key, failures_after(failures, some), some)
 
-    async def take_over(self, order: CallbackOrder) -> None:
-        """Make a callback that was left in the broker due now in the database, so that it is still posted.
-
-        Builds before 1.0 queued callbacks in the broker. Gateways now read them from the database.
-        """
-        await self._database.execute(
-            _TAKE_OVER, order.delivery_id, order.attempt, now(), timeout=BACKGROUND_TIMEOUT
-        )
-
     async def _record_failures(
         self, connection: Connection, endpoint_id: UUID, failures: int, outcomes: Sequence[AttemptOutcome]
     ) -> None:
@@ -267,16 +257,12 @@ _AGAIN = "s.status <> 'delivered' and (d.attempts + 1 < s.attempt or d.due_at > 
 _SETTLE = f"""
 update callback_deliveries d
 set status = case when {_AGAIN} then 'pending' else s.status end, attempts = d.attempts + 1,
-    due_at = case when {_AGAIN} then d.due_at else s.next_at end, queued_at = null,
+    due_at = case when {_AGAIN} then d.due_at else s.next_at end,
     log = case when jsonb_array_length(d.log) >= $6 then d.log - 0 else d.log end || s.entry
 from unnest($1::uuid[], $2::smallint[], $3::text[], $4::timestamptz[], $5::jsonb[])
     as s (id, attempt, status, next_at, entry)
 where d.id = s.id and d.status || '' = 'pending' and d.attempts < s.attempt
 returning d.id
-"""
-_TAKE_OVER = """
-update callback_deliveries set queued_at = null, due_at = $3
-where id = $1 and status || '' = 'pending' and attempts = $2 - 1
 """
 _RESET_FAILURES = "update callback_endpoints set failures = 0, failing_since = null where id = $1"
 # The time until a suspension begins again when the endpoint is resumed or changed.

@@ -108,7 +108,7 @@ from (
      order by {_DUE_AT} limit {LATER_SAMPLE})
 ) expected where channel = any($3::text[]) group by 1, 2
 """
-# If a gateway of the previous release stored the last report, `expected_at` is missing or outdated.
+# In rows whose last report release 1.0 has stored, `expected_at` is missing or outdated.
 _MISSING = f"""
 {WITH_BROKER} and channel = $2 and message ->> 'priority' = $3 and id < $4
     and (not $5::boolean or status = 'queued' or expected_at >= updated_at)

@@ -11,6 +11,7 @@ import msgspec
 import structlog
 from prometheus_client import Counter
 
+from tidings.contracts.base import given
 from tidings.contracts.broadcasts import BroadcastStatus
 from tidings.contracts.callbacks import BroadcastNews
 from tidings.contracts.key_order import with_key_order
@@ -25,7 +26,6 @@ from tidings.gateway.sending.broadcasts.store import (
     StoredBroadcast,
     read_broadcasts,
     refuse_duplicate,
-    stored_request,
 )
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.errors import Conflict
@@ -91,7 +91,7 @@ class BroadcastStates:
 
     async def create(self, planned: PlannedBroadcast, caller: Principal) -> tuple[StoredBroadcast, bool]:
         """Store a scheduled broadcast; the second value is False if an earlier request had the same key."""
-        request = stored_request(planned.request)
+        request = msgspec.to_builtins(given(planned.request))
         message = with_key_order(planned.message)
         async with self._database.transaction() as connection:
             await connection.execute(_LOCK_KEY, planned.key)
@@ -101,7 +101,6 @@ class BroadcastStates:
                 _CREATE,
                 *(new_id(), caller.owner, caller.sandbox, planned.key, planned.fingerprint, request, message),
                 *(planned.starts_at, now(), msgspec.to_builtins(planned.warnings)),
-                planned.request.skip_one_off,
             )
             if created:
                 broadcast = created[0].broadcast
@@ -237,8 +236,8 @@ _LOCK_KEY = "select pg_advisory_xact_lock(hashtext(current_schema || '.broadcast
 _CREATE = f"""
 insert into broadcasts
     (id, owner, sandbox, key, fingerprint, request, message, status, starts_at, listing_at,
-     created_at, updated_at, warnings, skip_one_off)
-values ($1, $2, $3, $4, $5, $6, $7, '{SCHEDULED}', $8, $8, $9, $9, $10, $11)
+     created_at, updated_at, warnings)
+values ($1, $2, $3, $4, $5, $6, $7, '{SCHEDULED}', $8, $8, $9, $9, $10)
 on conflict (owner, key) do nothing
 returning {SHOWN}
 """

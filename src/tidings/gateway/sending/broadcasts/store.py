@@ -2,13 +2,12 @@
 
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Final
+from typing import Final
 from uuid import UUID
 
 import msgspec
 from msgspec.structs import replace
 
-from tidings.contracts.base import given
 from tidings.contracts.broadcasts import (
     PERSON,
     Broadcast,
@@ -133,13 +132,6 @@ async def refuse_duplicate(source: Database | Connection, caller: Principal, key
         raise Conflict(message, code="duplicate_broadcast", headers=location)
 
 
-def stored_request(request: NewBroadcast) -> dict[str, Any]:
-    """Convert a broadcast's request to the JSON that is stored. `skip_one_off` has a column of its own."""
-    stored: dict[str, Any] = msgspec.to_builtins(given(request))
-    stored.pop("skip_one_off", None)
-    return stored
-
-
 def restore_variable_order(message: DeliveryMessage, request: NewBroadcast) -> NewBroadcast:
     """Restore the key order of a stored request's variables from `message`, which alone keeps that order."""
     variables = {name: value for name, value in message.variables.items() if name != PERSON}
@@ -205,15 +197,13 @@ def _broadcast_from_row(row: _BroadcastRow, counts: Counts) -> Broadcast:
     return with_warm_up(broadcast, row.warm_up_period, counts, row.last_due_at)
 
 
-WHOLE_REQUEST: Final = "request || jsonb_build_object('skip_one_off', skip_one_off) as request"
-"""The request of a broadcast, with the option that has a column of its own."""
 # `seconds` is how long the broadcast has been running, without pauses. The speed is calculated from it.
-SHOWN: Final = f"""
-id, owner, key, fingerprint, sandbox, {WHOLE_REQUEST},
+SHOWN: Final = """
+id, owner, key, fingerprint, sandbox, request,
 status, status_because, created_at, started_at, finished_at,
 warm_up_period, warnings, revision, (message ->> 'template_version')::integer as template_version,
 case when message ? 'key_order' then message end as ordered_message,
-started_at is not null and (listing_at is null or looked_again) as complete,
+started_at is not null and listing_at is null as complete,
 (active_seconds + coalesce(extract(epoch from clock_timestamp() - active_since), 0))::float8 as seconds,
 (select max(due_at) from broadcast_recipients r where r.broadcast_id = broadcasts.id and due_at is not null)
     as last_due_at

@@ -130,20 +130,6 @@ class PartitionStore(SqlStore):
                     made.append(week)
         return made
 
-    async def add_replica_identities(self) -> None:
-        """Give a replica identity to the partitions of `events` that releases up to 1.3 have created.
-
-        Each is locked on its own, for a moment. The oldest go first, because they are least likely in use.
-
-        Raises:
-            Busy: a partition is in use.
-        """
-        for (part,) in await self._database.fetch(_WITHOUT_REPLICA_IDENTITY, timeout=CREATE_TIMEOUT):
-            async with self._database.transaction(timeout=CREATE_TIMEOUT) as connection:
-                await _check_tables_free(connection, [part])
-                await _lock_tables(connection, [part])
-                await _add_replica_identity(connection, part)
-
     async def rows_outside(self, limit: int) -> int:
         """The number of notifications in the default partition, counted up to `limit`."""
         count: int = await self._database.fetchval(_COUNT_OUTSIDE, limit, timeout=CREATE_TIMEOUT)
@@ -268,16 +254,12 @@ async def _attach_partition(
     connection: Connection, table: str, part: str, first: UUID | None, end: UUID | None
 ) -> None:
     if table == "events":
-        await _add_replica_identity(connection, part)
+        # It has no primary key, so a publication for all tables would forbid updates and deletions.
+        await connection.execute(f"alter table {part} replica identity full")
     lower = "minvalue" if first is None else f"'{first}'"
     await connection.execute(
         f"alter table {table} attach partition {part} for values from ({lower}) to ('{end}')"
     )
-
-
-async def _add_replica_identity(connection: Connection, part: str) -> None:
-    """Allow updates and deletions in a partition without a primary key, even if a publication includes it."""
-    await connection.execute(f"alter table {part} replica identity full")
 
 
 _LOCK = "select pg_advisory_xact_lock(hashtext(current_schema || '.partitions'))"
@@ -297,10 +279,6 @@ from pg_inherits
 join pg_class part on part.oid = inhrelid
 cross join lateral pg_get_expr(part.relpartbound, part.oid) as bound
 where inhparent = 'notifications'::regclass
-"""
-_WITHOUT_REPLICA_IDENTITY = """
-select relname from pg_inherits join pg_class on pg_class.oid = inhrelid
-where inhparent = 'events'::regclass and relreplident = 'd' order by relname
 """
 _COUNT_OUTSIDE = "select count(*) from (select from notifications_default limit $1) as outside"
 _HOLDERS = """

@@ -73,7 +73,7 @@ class RetentionWorker:
 
     async def delete(self) -> None:
         """Delete all data past its retention period. Also create the coming weeks' table partitions."""
-        steps: list[Step] = [self.make_partitions, self._add_replica_identities]
+        steps: list[Step] = [self.make_partitions]
         if self._delete_after is not None:
             oldest = now() - self._delete_after
             steps += [
@@ -129,13 +129,6 @@ class RetentionWorker:
                 count=outside,
                 advice="ids are made from the time, so compare the clocks of the machines",
             )
-
-    async def _add_replica_identities(self) -> None:
-        try:
-            await self._partitions.add_replica_identities()
-        except Busy as error:
-            log.warning("partitions_wait", error=str(error))
-            self.wakeup.wake_in(TRY_AGAIN_SECONDS)
 
     async def _apply_retention(self, partition: Partition, oldest: datetime) -> None:
         """Delete the old notifications of a partition, if possible by dropping it."""

@@ -87,13 +87,11 @@ _INSERT = """
 insert into sessions (id, digest, person, owner, role, api_key_id, secret_digest, started_at, ends_at, scopes)
 values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
 """
-# Builds before 1.0 stored people's data under their names.
 _FIND_BY_DIGEST = """
-select id, person, coalesce(owner, api_key_id::text, person) as owner, api_key_id,
-    secret_digest as secret, role, ends_at, scopes
+select id, person, owner, api_key_id, secret_digest as secret, role, ends_at, scopes
 from sessions where digest = $1 and ends_at > $2
 """
-_END = "delete from sessions where id = $1 returning coalesce(owner, api_key_id::text, person)"
+_END = "delete from sessions where id = $1 returning owner"
 # A session of an API key has the key's current permissions.
 _READ = """
 select s.id, s.person, coalesce(s.role, k.role) as role, coalesce(k.scopes, s.scopes) as scopes, k.sandbox,

@@ -7,6 +7,7 @@ import msgspec
 from msgspec import UNSET
 from msgspec.structs import asdict, replace
 
+from tidings.contracts.base import given
 from tidings.contracts.broadcast_changes import MAX_REVISIONS, BroadcastPatch
 from tidings.contracts.broadcast_drafts import draft_id_of
 from tidings.contracts.broadcasts import Broadcast, BroadcastStatus, NewBroadcast
@@ -18,7 +19,7 @@ from tidings.gateway.sending.accept.fingerprints import encode_storable
 from tidings.gateway.sending.broadcasts.corrections.retrying import read_sendable
 from tidings.gateway.sending.broadcasts.draft_store import attach_draft
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, check_warm_up
-from tidings.gateway.sending.broadcasts.store import WHOLE_REQUEST, restore_variable_order, stored_request
+from tidings.gateway.sending.broadcasts.store import restore_variable_order
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.ids import now
@@ -138,7 +139,7 @@ class BroadcastEditor:
                 await use_broadcast_files(
                     connection, broadcast_id, msgspec.convert(revised[0], DeliveryMessage)
                 )
-            await connection.execute(_CHANGE, broadcast_id, stored_request(new), now())
+            await connection.execute(_CHANGE, broadcast_id, msgspec.to_builtins(given(new)), now())
             # Only the names of the fields, because the audit log is never redacted.
             detail = {"edited_fields": edited, "revision": row.revision + (revised is not None)}
             await record_audit(connection, caller.owner, "broadcast.edited", str(broadcast_id), detail)
@@ -186,10 +187,10 @@ def _concurrent_change_error() -> Conflict:
     return Conflict(message, code="broadcast_changed")
 
 
-_READ = f"""
-select id, status, revision, {WHOLE_REQUEST}, message, message = '{{}}' as is_redacted
+_READ = """
+select id, status, revision, request, message, message = '{}' as is_redacted
 from broadcasts where id = $1
-"""  # noqa: S608 - a constant of ours
+"""
 _LOCK = f"{_READ} for no key update"
 _KEEP_REVISION = """
 insert into broadcast_revisions

@@ -157,8 +157,6 @@ class BroadcastRetrier:
         if due:
             await change_counts(connection, broadcast_id, {(CREATED, ""): -due, (PENDING, ""): due})
             await keep_quota_used(connection, broadcast_id, removed=due)
-            # A build before 1.0 may have finished it between two steps.
-            await self._states.apply(connection, REOPEN, broadcast_id)
 
 
 async def read_sendable(source: Database | Connection, statement: str, broadcast_id: UUID) -> asyncpg.Record:

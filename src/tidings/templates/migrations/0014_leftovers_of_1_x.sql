@@ -1,0 +1,2 @@
+-- Only processes of the first release needed it.
+drop table alembic_version;
