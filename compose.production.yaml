@@ -32,7 +32,7 @@ x-service: &service
   <<: *connected
   restart: unless-stopped
   stop_grace_period: 30s # more than TIDINGS_SHUTDOWN_SECONDS
-  env_file: [tidings.env, deploy/compose/production.env]
+  env_file: [tidings.env, deploy/compose/ports.env]
   environment:
     TIDINGS_SECRETS_FOLDER: /run/secrets
     TIDINGS_SERVICES_HOST: "{service}"
@@ -177,7 +177,6 @@ services:
     <<: *service
     command: [run, chat, --if-enabled]
     volumes: ["secrets-chat:/run/secrets"]
-    secrets: [{ source: chat_telegram_token, target: /run/telegram_token }]
     healthcheck:
       <<: *health
       test: [CMD-SHELL, "test -e /tmp/tidings-turned-off || tidings health chat --ready"]
@@ -257,22 +256,3 @@ volumes:
   secrets-sms:
   secrets-chat:
   secrets-outbox:
-
-secrets:
-  chat_telegram_token: { file: "${TELEGRAM_TOKEN_FILE:-/dev/null}" } # a switch of release 1.0
-  # No service here uses the others. Override files for release 1.0 may name them.
-  service_secret: { file: secrets/service_secret }
-  metrics_token: { file: secrets/metrics_token }
-  gateway_bootstrap_api_key: { file: secrets/gateway_bootstrap_api_key }
-  push_vapid_private_key: { file: secrets/push_vapid_private_key }
-  email_dkim_key: { file: secrets/email_dkim_key }
-  gateway_database_url: { file: secrets/gateway_database_url }
-  users_database_url: { file: secrets/users_database_url }
-  templates_database_url: { file: secrets/templates_database_url }
-  inbox_database_url: { file: secrets/inbox_database_url }
-  broker_url: { file: secrets/broker_url }
-  cache_url: { file: secrets/cache_url }
-  sms_providers: { file: secrets/sms-providers.toml }
-  email_smtp_password: { file: secrets/email_smtp_password }
-  outbox_database_url: { file: secrets/outbox_database_url }
-  outbox_api_key: { file: secrets/outbox_api_key }

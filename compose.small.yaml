@@ -24,6 +24,7 @@ x-health: &health
   start_period: 2m
   start_interval: 1s
 
+x-database-url: &database-url postgresql://postgres:${STORAGE_PASSWORD}@postgres:5432/tidings
 x-cache-url: &cache-url redis://:${STORAGE_PASSWORD:?Run deploy/compose/prepare small}@valkey:6379/0
 
 x-tool: &tool
@@ -35,7 +36,7 @@ x-tool: &tool
   working_dir: /installation
   volumes: [".:/installation"]
   environment:
-    TIDINGS_ADMIN_DATABASE_URL: postgresql://postgres:${STORAGE_PASSWORD}@postgres:5432/tidings
+    TIDINGS_ADMIN_DATABASE_URL: *database-url
     TIDINGS_CACHE_URL: *cache-url
     TIDINGS_OLD_DATABASE_URL: # from the shell
   healthcheck: { disable: true }
@@ -48,13 +49,13 @@ x-storage: &storage
 services:
   tidings:
     <<: *container
-    extends:
-      file: deploy/compose/commands.yaml
-      service: ${TIDINGS_COMMAND:-run-all}
+    command: [serve]
     restart: unless-stopped
     stop_grace_period: 30s # more than 1.35 times TIDINGS_SHUTDOWN_SECONDS
     volumes: ["./secrets:/run/secrets"]
+    env_file: [tidings.env, deploy/compose/ports.env]
     environment:
+      DATABASE_URL: *database-url # not used if secrets/ has a role for each service
       TIDINGS_SECRETS_FOLDER: /run/secrets
       TIDINGS_CACHE_URL: *cache-url
     ports:

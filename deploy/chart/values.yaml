@@ -82,17 +82,9 @@ services:
     replicas: 2
     resources: *resources
 
-# `enabled: true` has the same effect as an entry in optionalServices.
-inbox:
-  enabled: false
 sms:
-  enabled: false
-  # Replaces `countries` of sms_providers.toml, such as [GB, IE]. Norway needs quotes: "NO"
+  # The countries of your users, such as [GB, IE], unless sms_providers.toml lists them. Norway needs quotes: "NO"
   countries: []
-chat:
-  enabled: false
-outbox:
-  enabled: false
 
 # How long current work may take to finish when a pod stops
 shutdownSeconds: 20

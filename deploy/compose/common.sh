@@ -6,6 +6,9 @@ fail() {
   exit 1
 }
 
+# Whether a variable has a value: is_set FILE NAME
+is_set() { grep --quiet --no-messages --extended-regexp "^[^#]*\\b$2(_FILE)? *= *[^[:space:]]" "$1"; }
+
 # Prints a label that Compose gave to a container: label NAME CONTAINER
 label() { docker inspect --format "{{index .Config.Labels \"com.docker.compose.$1\"}}" "$2"; }
 

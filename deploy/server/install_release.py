@@ -37,8 +37,6 @@ PORTS = {
 }
 """The services with their default ports. They can be restarted in any order."""
 STORING = ("gateway", "users", "templates", "inbox")
-OPTIONAL_IN_1_0 = {"inbox": "DATABASE_URL", "sms": "PROVIDERS_FILE", "outbox": "DATABASE_URL", "chat": "URL"}
-"""In release 1.0, and without the list of optional services, these run if this setting exists for them."""
 ALL = "all"
 """The process that runs every service."""
 KEPT = 3
@@ -136,33 +134,24 @@ class Settings:
         self._given = {name: value for name, value in given.items() if name.isidentifier()}
 
     def variables(self) -> dict[str, str]:
-        """The variables for a command of any release: those of tidings.env, and one for each secret."""
-        files = [file for file in self.secrets.iterdir() if file.is_file() and file.stat().st_size]
-        named = {f"TIDINGS_{file.name.upper()}": str(file) for file in files}
-        secrets = {f"{name}_FILE": file for name, file in named.items() if not self._given.get(name)}
-        return secrets | self._given
+        """The variables for a command: those of tidings.env, and the secrets folder."""
+        return {"TIDINGS_SECRETS_FOLDER": str(self.secrets)} | self._given
 
     def find_services(self, release: Path) -> list[str]:
         """The services that a release is set up to run on this server."""
-        as_in_1_0 = [name for name in PORTS if self._is_set_up_in_1_0(name)]
         if "TIDINGS_OPTIONAL_SERVICES" not in self._given:
-            return as_in_1_0
+            raise Failure(
+                "tidings.env lacks TIDINGS_OPTIONAL_SERVICES. "
+                "List any of inbox, sms, chat and outbox, or none, and deploy again."
+            )
         # An address alone can be that of another server.
-        elsewhere = {"TIDINGS_SMS_URL": "", "TIDINGS_OUTBOX_URL": ""}
+        elsewhere = {f"TIDINGS_{name}_URL": "" for name in ("SMS", "CHAT", "OUTBOX")}
         command = [str(release / "bin/tidings"), "services"]
         environment = os.environ | self._given | elsewhere
         done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)  # noqa: S603 - ours
-        if "No such command" in done.stderr:
-            return as_in_1_0
         if done.returncode:
             raise Failure(done.stderr.strip())
         return [name for name in PORTS if name in done.stdout.split()]
-
-    def _is_set_up_in_1_0(self, service: str) -> bool:
-        if service not in OPTIONAL_IN_1_0:
-            return True
-        variable = f"TIDINGS_{service.upper()}_{OPTIONAL_IN_1_0[service]}"
-        return not {variable, f"{variable}_FILE"}.isdisjoint(self.variables())
 
     def port(self, service: str) -> int:
         """The port of a service's HTTP server."""
@@ -234,13 +223,14 @@ class SystemdProcesses:
     def restart(self, name: str, *, is_turned_on: bool) -> bool:
         """Restart a unit. Returns whether it has to answer.
 
-        A unit that is not turned on may still run: it has just been turned off, or a drop-in turns it on.
+        A unit that is not turned on may still run: it has just been turned off, or it has an address.
         """
-        if is_turned_on or name in self._active:
+        is_used = name in {*self._active, *self._in_use}
+        if is_turned_on or is_used:
             print(f"restarting {name}", flush=True)
             self._started.add(name)
             self._systemd.restart(name)
-        return is_turned_on or (name in self._active and bool(self._systemd.find_active([name])))
+        return is_turned_on or (is_used and bool(self._systemd.find_active([name])))
 
 
 Processes = OwnProcesses | SystemdProcesses
@@ -301,11 +291,11 @@ def _deploy(home: Path, config: Path, processes: Processes, patience: float) -> 
         before = None  # it was installed, but does not run
     folder = _install(home, config)
     try:
+        release = Release(folder, settings, processes)
         if before and _is_other_major_version(before, folder):
             _require_stopped(before, folder, settings)
         if is_first:
             _initialise(folder, settings)
-        release = Release(folder, settings, processes)
         release.migrate()
     except FAILURES:
         shutil.rmtree(folder)

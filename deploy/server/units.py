@@ -73,10 +73,9 @@ class Units:
         return text.encode()
 
     def _read_checksums(self) -> set[tuple[str, str]]:
-        """The checksum and name of each file of release 1.0, and of each that a deployment has written."""
-        lists = [file for file in (UPLOAD / "units-1.0.sha256", self._record) if file.exists()]
-        lines = [line.split() for file in lists for line in file.read_text().splitlines()]
-        return {(checksum, name) for checksum, name in lines}
+        """The checksum and name of each file that a deployment has written."""
+        lines = self._record.read_text().splitlines() if self._record.exists() else []
+        return {(checksum, name) for checksum, name in map(str.split, lines)}
 
     def _read(self, name: str) -> bytes | None:
         file = self._folder / name

@@ -1,17 +1,13 @@
 """Which services an installation has, and where they reach one another."""
 
 import socket
+from contextlib import nullcontext
 
 import pytest
 
 from support.commands import output_of, run_command, start_command
 from support.polling import eventually
-from tidings.cli.installation.addresses import (
-    addresses_apart,
-    addresses_together,
-    channels_without_service,
-    own_url,
-)
+from tidings.cli.installation.addresses import addresses_apart, addresses_together, own_url
 from tidings.cli.installation.services import services_together
 from tidings.kit.settings import SettingsError
 
@@ -31,7 +27,7 @@ def folder(tmp_path):
 @pytest.mark.parametrize(
     ("environ", "expected"),
     [
-        ({}, ALWAYS),
+        ({}, {*ALWAYS, "inbox"}),
         ({LIST: "none"}, ALWAYS),
         ({LIST: '"SMS, chat,"\r'}, {*ALWAYS, "inbox", "sms", "chat"}),
         ({LIST: "sms,no-inbox"}, {*ALWAYS, "sms"}),
@@ -41,11 +37,11 @@ def folder(tmp_path):
         ({LIST: "no-console outbox;gateway"}, {*ALWAYS, "inbox", "outbox"} - {"console"}),
         ({LIST: "['inbox', 'sms']"}, {*ALWAYS, "inbox", "sms"}),
         ({LIST: "none,no-intake", "TIDINGS_INTAKE_URL": "http://intake:8006"}, ALWAYS - {"intake"}),
-        ({"TIDINGS_SMS_URL_FILE": "/run/url", "TIDINGS_INBOX_URL": ""}, {*ALWAYS, "sms"}),
+        ({"TIDINGS_SMS_URL_FILE": "/run/url", LIST: "none"}, {*ALWAYS, "sms"}),
     ],
 )
 async def test_services(folder, environ, expected):
-    """The list and the older switches turn services on, and files do not."""
+    """An installation has the listed services, and those with an address. Left-over files add none."""
     code, shown = await run_command("services", env=folder | environ)
     assert (code, set(shown.split())) == (0, expected)
     assert await run_command("services", "sms", env=folder | environ) == (int("sms" not in expected), "")
@@ -70,17 +66,31 @@ async def test_misspelt_entry(command):
         ({LIST: "sms", "TIDINGS_INBOX_URL": "http://inbox:8007", "TIDINGS_SECRETS_FOLDER": ""}, {"sms"}),
         ({"TIDINGS_SECRETS_FOLDER": ""}, set()),
         ({LIST: "", "TIDINGS_INBOX_DATABASE_URL_FILE": "/run/url"}, {"inbox"}),
-        ({LIST: "none", "TIDINGS_SMS_PROVIDERS_FILE": "/run/sms.toml"}, {"sms"}),
-        (
-            {LIST: "none", "TIDINGS_CHAT_URL": "http://chat", "TIDINGS_OUTBOX_DATABASE_URL": "x"},
-            {"chat", "outbox"},
-        ),
-        ({LIST: "sms", "TIDINGS_INBOX_URL": "http://127.0.0.1:8007"}, {"inbox", "sms"}),
+        ({"TIDINGS_SECRETS_FOLDER": "", "TIDINGS_DATABASE_URL": "postgresql://db"}, {"inbox"}),
+        ({LIST: "none", "TIDINGS_CHAT_URL": "http://chat"}, set()),
     ],
 )
-def test_one_process_keeps_its_services(folder, environ, optional):
-    """With the settings of release 1.0, the inbox stays on, and left-over files start nothing."""
+def test_services_of_one_process(folder, environ, optional):
+    """Only the list starts them. Without one, the inbox runs if it has a database."""
     assert set(services_together(folder | environ)) == ALWAYS | optional
+
+
+@pytest.mark.parametrize("start", [addresses_together, addresses_apart])
+@pytest.mark.parametrize("setting", ["SMS_PROVIDERS_FILE", "INBOX_DATABASE_URL", "OUTBOX_DATABASE_URL_FILE"])
+def test_former_switch_stops_the_start(start, setting):
+    """The error names the variable and the list. With the entry, the service gets its address."""
+    service = setting.partition("_")[0]
+    environ = {LIST: "none", f"TIDINGS_{setting}": "set"}
+    with pytest.raises(SettingsError, match=f"TIDINGS_{service}_.* {LIST} lacks {service.lower()}"):
+        start(environ)
+    assert start(environ | {LIST: service})[f"TIDINGS_{service}_URL"]
+
+
+@pytest.mark.parametrize("command", ["services", "run all", "run outbox --if-enabled"])
+async def test_relay_does_not_stop_unnoticed(command):
+    """Without a list, too, its database alone is an error."""
+    code, shown = await run_command(*command.split(), env={"TIDINGS_OUTBOX_DATABASE_URL": "postgresql://db"})
+    assert (code, f"{LIST} lacks outbox" in shown) == (2, True), shown
 
 
 def test_order_of_the_services():
@@ -121,16 +131,6 @@ def test_addresses_of_one_process(host, reached):
     """They are those on which it listens."""
     environ = {"TIDINGS_HOST": host, "TIDINGS_USERS_PORT": "9001", "TIDINGS_SERVICES_HOST": "{service}"}
     assert addresses_together(environ)["TIDINGS_USERS_URL"] == f"http://{reached}:9001"
-
-
-@pytest.mark.parametrize(
-    ("host", "listed", "is_kept"),
-    [("localhost", {LIST: ""}, False), ("sms.internal", {LIST: ""}, True), ("localhost", {}, True)],
-)
-def test_address_of_a_service_that_is_not_started(host, listed, is_kept):
-    """With the list, it only counts if it leads to another machine."""
-    environ = listed | {"TIDINGS_SMS_URL": f"http://{host}:8008"}
-    assert bool((environ | addresses_together(environ))["TIDINGS_SMS_URL"]) == is_kept
 
 
 @pytest.mark.parametrize(
@@ -181,34 +181,27 @@ def test_address_for_a_command(environ, url):
     ],
 )
 def test_address_that_leads_to_this_machine(url, leads_here):
-    """Both its host and its port must fit the service."""
+    """If both its host and its port fit a service that is not listed, the process does not start."""
     environ = {LIST: "", "TIDINGS_HOST": "192.0.2.5", "TIDINGS_SMS_PORT": "9008", "TIDINGS_SMS_URL": url}
-    assert channels_without_service(environ) == (["sms"] if leads_here else [])
-    assert channels_without_service(environ | {LIST: "sms"}) == []
+    with pytest.raises(SettingsError, match=f"{LIST} lacks sms") if leads_here else nullcontext():
+        assert "TIDINGS_SMS_URL" not in addresses_together(environ)
+    assert "TIDINGS_SMS_URL" not in addresses_together(environ | {LIST: "sms"})
 
 
 @pytest.mark.parametrize("name", ["TIDINGS_{}", "TIDINGS_{}_FILE", "TIDINGS_GATEWAY_{}", "TIDINGS_USERS_{}"])
-@pytest.mark.parametrize("setting", ["SMS_URL", "CONSOLE_SERVICE_URL"])
+@pytest.mark.parametrize("setting", ["INBOX_URL", "CONSOLE_SERVICE_URL"])
 def test_each_form_of_a_stale_address_is_removed(tmp_path, name, setting):
     """No service keeps the address of one that is turned off."""
     (tmp_path / "url").write_text("http://localhost:8008")
     variable = name.format(setting)
     value = str(tmp_path / "url") if variable.endswith("_FILE") else "http://localhost:8008"
-    environ = {LIST: "no-console", "TIDINGS_GATEWAY_SMS_URL": "http://localhost:8008", variable: value}
+    environ = {LIST: "no-console,no-inbox", variable: value}
     assert addresses_together(environ)[variable] == ""
 
 
-def test_stale_address_in_the_folder(tmp_path):
-    """A file cannot be taken away, so the start fails and names it."""
-    (tmp_path / "sms_url").write_text("http://localhost:8008")
-    with pytest.raises(SettingsError, match="sms_url"):
-        addresses_together({LIST: "", "TIDINGS_SECRETS_FOLDER": str(tmp_path)})
-
-
-@pytest.mark.parametrize(("listed", "is_offered"), [({}, False), ({LIST: "inbox"}, True)])
-def test_inbox_without_its_address(folder, listed, is_offered):
-    """Without the list, the inbox runs but is not offered, as in release 1.0."""
-    assert ("TIDINGS_INBOX_URL" in addresses_together(folder | listed)) == is_offered
+def test_inbox_without_a_list_is_offered(folder):
+    """The gateway gets its address."""
+    assert addresses_together(folder)["TIDINGS_INBOX_URL"] == "http://127.0.0.1:8007"
 
 
 async def test_service_that_is_turned_off(home, tmp_path):

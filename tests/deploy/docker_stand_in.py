@@ -1,9 +1,8 @@
 """Replaces the program `docker`, and stores containers in a file.
 
 It only supports the commands of Docker and Compose that the scripts in `deploy/compose` use, with the effects
-in their manuals. The image `broken` is never healthy, `missing` does not exist, and `1.0` is that release.
-The image `major` has the next major version.
-An override file with the name of a service, such as `database.yaml`, adds that service.
+in their manuals. The image `broken` is never healthy, `missing` does not exist, `major` has the next
+major version, and containers of `1.2` have the command `run all`.
 """
 
 import json
@@ -12,9 +11,7 @@ import sys
 from pathlib import Path
 
 REPLICAS = {"gateway": 2, "email": 2, "console": 1, "sms": 2, "secrets": 1}
-REPLICAS_OF_1_0 = {"gateway": 2, "email": 2, "console": 1, "sms": 0}
 REPLICAS_OF_SMALL = {"tidings": 1}
-ADDED_BY_OVERRIDES = {"secrets", "database", "proxy"}
 
 file = Path(os.environ["STAND_IN"])
 state = json.loads(file.read_text()) if file.exists() else {"made": 0, "containers": {}, "least": {}}
@@ -66,10 +63,7 @@ def compose(words):
     while words[0].startswith("--"):
         option, value, *words = words
         files += [value] if option == "--file" else []
-    replicas = (
-        REPLICAS_OF_1_0 if "1.0" in files[0] else REPLICAS_OF_SMALL if "small" in files[0] else REPLICAS
-    )
-    replicas = replicas | dict.fromkeys(ADDED_BY_OVERRIDES & {Path(one).stem for one in files}, 1)
+    replicas = REPLICAS_OF_SMALL if "small" in files[0] else REPLICAS
     match words:
         case ["config", "--services"]:
             sys.stdout.write("\n".join(replicas))
@@ -96,16 +90,19 @@ def compose(words):
 
 succeeded = True
 match sys.argv[1:]:
+    case ["compose", *_, "run", "--rm", "--no-deps", "-T", _, "services"]:
+        if image == "missing":
+            sys.exit("Unable to find image")
+        listed = Path("tidings.env").read_text().partition("TIDINGS_OPTIONAL_SERVICES=")[2].split("\n")[0]
+        sys.stdout.write("\n".join(["gateway", *listed.split(",")]))
     case ["compose", *words]:
         succeeded = compose(words)
-    case ["run", "--rm", "--network", "none", name, *_, "--help"]:
-        sys.exit({"missing": "Unable to find image", "1.0": "Error: No such command."}.get(name))
     case ["run", "--rm", "--network", "none", name, "--version"]:
         sys.stdout.write(version_of(name))
     case ["exec", name, "tidings", "--version"] if name in containers:
         sys.stdout.write(version_of(containers[name]["image"]))
-    case ["ps", "--all", "--quiet", *_, "--filter", service]:
-        sys.stdout.write("\n".join(of(service.removeprefix("label=com.docker.compose.service="))))
+    case ["inspect", "--format", "{{.Config.Cmd}}", name] if name in containers:
+        sys.stdout.write("[run all]" if containers[name]["image"] == "1.2" else "[serve]")
     case ["inspect", "--format", "{{.State.Status}} {{.State.Health.Status}}", name] if name in containers:
         sys.stdout.write(f"running {'healthy' if containers[name]['healthy'] else 'unhealthy'}")
     case ["inspect", "--format", template, name] if name in containers:

@@ -133,6 +133,7 @@ class Installation:
         urls = {f"{service.upper()}_URL": self.url(service) for service in PORTS}
         others = {
             **({"BROKER_URL": self._rabbit.url} if self._rabbit else {}),
+            "OPTIONAL_SERVICES": "inbox,sms,chat",
             "CACHE_URL": self._valkey.url,
             "DATABASE_SECONDS": f"{PATIENCE}",
             "LOOK_UP_SECONDS": f"{PATIENCE}",

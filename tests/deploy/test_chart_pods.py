@@ -151,15 +151,3 @@ async def test_migration_job_finds_its_database(release):
     (pod,) = (pod for name, pod in jobs.items() if name.startswith("migrate-inbox"))
     await release.node.start("migration", pod)
     assert "inbox: up to date" in release.node.log("migration")
-
-
-async def test_image_without_the_copy_command_is_explained(tmp_path):
-    """If the image is older than the chart, the init container fails and names the way back."""
-    (tmp_path / "sh").symlink_to(require_program("sh"))
-    (tmp_path / "tidings").write_text("#!/bin/sh\nexit 2")
-    (tmp_path / "tidings").chmod(0o755)
-    (tmp_path / "secrets").mkdir()
-    node = Node(tmp_path, tmp_path / "secrets", {"PATH": str(tmp_path)})
-    with pytest.raises(AssertionError, match=r"too old for this chart.*helm rollback"):
-        await node.start("email", pods_of(render(manual_values()))["email"])
-    await node.close()

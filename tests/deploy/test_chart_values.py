@@ -103,6 +103,15 @@ def test_all_faults_are_named_together():
         (minimal(optionalServices=["smss"]), "optionalServices"),
         (minimal(optionalServices=["sms"]), "secrets.values lacks sms_providers.toml"),
         (minimal(optionalServices=["sms"], secrets={"sms_providers.toml": "#"}), "lacks the countries"),
+        (
+            minimal(
+                optionalServices=["sms"],
+                sms={"countries": ["IE"]},
+                secrets={"sms_providers.toml": 'countries = ["GB"]'},
+            ),
+            "`countries` in sms_providers.toml are both set",
+        ),
+        (minimal(secrets={"dkim_key": "a key"}), "dkim_key must begin with the name of its service"),
         (minimal(optionalServices=["inbox"]), "lacks inbox_database_url"),
         (minimal(optionalServices=["outbox"]), "lacks outbox_api_key"),
         (minimal(monitoring={"serviceMonitor": True}), "lacks metrics_token"),
@@ -136,7 +145,7 @@ def test_invalid_values_are_explained(values, words):
         minimal(settings={"TIDINGS_EMAIL_SMTP_HOST": None}, services={"email": {"replicas": 0}}),
         minimal(secrets={"push_vapid_private_key": None, "push_fcm_credentials.json": "{}"}),
         minimal(secrets={"push_vapid_private_key": None}, services={"push": {"replicas": 0}}),
-        minimal(secrets={"sms_providers.toml": "#"}, sms={"enabled": True, "countries": ["GB"]}),
+        minimal(secrets={"sms_providers.toml": "#"}, optionalServices=["sms"], sms={"countries": ["GB"]}),
         minimal(secrets={"sms-providers.toml": 'countries = ["GB"]'}, optionalServices=["sms"]),
         minimal(settings={"AWS_ROLE_ARN": "a role", "AWS_WEB_IDENTITY_TOKEN_FILE": "/token"}),
         minimal(settings={"OTEL_TRACES_SAMPLER": "always_on", "OTEL_EXPORTER_OTLP_CLIENT_KEY": "/key"}),
@@ -233,7 +242,7 @@ def test_listed_key_must_exist_if_a_pod_mounts_it():
 
 def test_keys_outside_the_list_reach_no_pod():
     """With `secrets.keys`, no container mounts the whole Secret, and each key has its variable."""
-    values = values_of("existing-secret") | {"sms": {"enabled": True, "countries": ["GB", "IE"]}}
+    values = values_of("existing-secret") | {"optionalServices": ["sms"], "sms": {"countries": ["GB", "IE"]}}
     resources = render(values)
     pods = pods_of(resources)
     for pod in [*pods.values(), *pods_of(resources, "Job").values()]:
@@ -246,28 +255,13 @@ def test_keys_outside_the_list_reach_no_pod():
     assert config_of(values)["TIDINGS_SMS_COUNTRIES"] == "GB,IE"
 
 
-def test_intake_gets_a_shared_key_that_its_settings_name():
-    """A certificate under other names than the usual ones still reaches the intake."""
-    settings = {
-        f"TIDINGS_INTAKE_{name.upper()}_FILE": f"{FOLDER}/tls.{name}" for name in ("certificate", "key")
-    }
-    pods = pods_of(render(minimal(settings=settings, secrets={"tls.certificate": "a", "tls.key": "b"})))
-    assert mounted_keys(pods["intake"]) == {"tls.certificate", "tls.key"}
-
-
-def test_key_without_its_service_keeps_its_variable():
-    """The folder would not find `dkim_key`, so emails would silently lose their signature."""
-    email = pods_of(render(minimal(secrets={"dkim_key": "a key"})))["email"]
-    assert {"name": "TIDINGS_DKIM_KEY_FILE", "value": f"{FOLDER}/dkim_key"} in email["containers"][0]["env"]
-
-
 @pytest.mark.parametrize("service", ["inbox", "sms", "chat", "outbox"])
-def test_switch_equals_entry_in_the_list(service):
-    """`<service>.enabled` gives the same resources as `optionalServices`."""
-    values = manual_values() | {"optionalServices": [], "ingress": {"enabled": True}}
-    listed = render(values | {"optionalServices": [service]})
-    assert service in pods_of(listed)
-    assert listed == render(values | {service: {"enabled": True}})
+def test_former_switch_names_the_list(service):
+    """`<service>.enabled` is only refused if ignoring it would remove pods."""
+    values = manual_values() | {"optionalServices": []}
+    assert f"Add {service} to optionalServices" in faults_of(values | {service: {"enabled": True}})
+    assert service not in pods_of(render(values | {service: {"enabled": False}}))
+    assert service in pods_of(render(values | {service: {"enabled": True}, "optionalServices": [service]}))
 
 
 @pytest.mark.parametrize(

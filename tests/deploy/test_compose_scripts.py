@@ -18,6 +18,7 @@ ROOT = Path(__file__).parents[2]
 STAND_IN = Path(__file__).with_name("docker_stand_in.py")
 SERVICES = ("gateway", "email", "console", "sms", "secrets")
 UPGRADE, PREPARE = "deploy/compose/upgrade", "deploy/compose/prepare"
+LIST = "TIDINGS_OPTIONAL_SERVICES"
 SECRET = "TIDINGS_SERVICE_SECRET"
 FIRST_KEY = "TIDINGS_GATEWAY_BOOTSTRAP_API_KEY"
 
@@ -29,7 +30,6 @@ class Server:
         require_program("grep")
         self._folder = folder
         self._add_program("docker", f'exec {shlex.join([sys.executable, "-S", str(STAND_IN)])} "$@"')
-        self._add_program("git", "echo 'services: {}'")
 
     def clone(self, name="production"):
         clone = self._folder / name
@@ -45,18 +45,16 @@ class Server:
             command, cwd=self.clone(clone), env=environ, capture_output=True, text=True, check=False
         )
 
-    def start_small(self, *overrides):
+    def start_small(self, *overrides, image="old"):
         (self.clone() / ".env").write_text("TIDINGS_IMAGE=old\nSTORAGE_PASSWORD=secret")
-        self.start(*overrides, base="compose.small.yaml", services=("tidings",))
+        self.start(*overrides, base="compose.small.yaml", services=("tidings",), image=image)
 
-    def add_to_small(self, service):
-        self.start(f"{service}.yaml", base="compose.small.yaml", services=(service,))
-
-    def start(self, *overrides, base="compose.production.yaml", services=SERVICES):
+    def start(self, *overrides, base="compose.production.yaml", services=SERVICES, image="old"):
+        (self.clone() / "tidings.env").write_text(f"{LIST}=none\n")
         (self.clone() / "secrets").mkdir(exist_ok=True)
         files = [word for file in (base, *overrides) for word in ("--file", file)]
         up = ["up", "--detach", "--no-deps", "--no-recreate", "--wait", *services]
-        assert self.run("docker", "compose", *files, *up).returncode == 0
+        assert self.run("docker", "compose", *files, *up, image=image).returncode == 0
 
     @property
     def state(self):
@@ -91,15 +89,14 @@ def test_containers_are_replaced_one_by_one(server):
     assert dot_env(server.clone()) == {"TIDINGS_IMAGE": "new"}
 
 
-@pytest.mark.parametrize("image", ["new", "1.0"])
-def test_one_process_stops_before_its_servers_are_replaced(server, image):
+def test_one_process_stops_before_its_servers_are_replaced(server):
     """It keeps its override files, and only the image changes in .env."""
     server.start_small("site.yaml")
-    assert server.run(UPGRADE, image=image).returncode == 0
-    assert (server.images("tidings"), server.state["replaced_while_running"]) == ([image], False)
+    assert server.run(UPGRADE, image="new").returncode == 0
+    assert (server.images("tidings"), server.state["replaced_while_running"]) == (["new"], False)
     files = {one["labels"]["project.config_files"] for one in server.state["containers"].values()}
     assert files == {"compose.small.yaml,site.yaml"}
-    assert dot_env(server.clone()) == {"TIDINGS_IMAGE": image, "STORAGE_PASSWORD": "secret"}
+    assert dot_env(server.clone()) == {"TIDINGS_IMAGE": "new", "STORAGE_PASSWORD": "secret"}
 
 
 @pytest.mark.parametrize(("image", "stopped"), [("broken", {"tidings": 0}), ("missing", {})])
@@ -111,39 +108,50 @@ def test_failed_upgrade_of_one_process(server, image, stopped):
     assert (server.run(UPGRADE).returncode, server.images("tidings")) == (0, ["old"])
 
 
-def test_upgrade_removes_the_set_up_containers_of_1_2(server):
-    """Other containers that the Compose files do not name stay."""
-    server.start_small()
-    server.add_to_small("database")
-    server.add_to_small("proxy")
-    assert server.run(UPGRADE, image="new").returncode == 0
-    assert [server.images(one) for one in ("tidings", "database", "proxy")] == [["new"], [], ["old"]]
+def test_upgrade_from_run_all_names_the_ports(server):
+    """The operator learns once that the proxy's routes have to change."""
+    server.start_small(image="1.2")
+    assert ["8005 and 8004" in server.run(UPGRADE, image="new").stdout for _ in range(2)] == [True, False]
 
 
-def test_override_file_that_names_a_set_up_container(server):
-    """The upgrade names the service, and Tidings keeps running."""
-    server.start_small("database.yaml")
-    server.add_to_small("database")
+@pytest.mark.parametrize(
+    ("file", "line", "replacement"),
+    [
+        (".env", "TIDINGS_COMMAND=run-all", "`tidings serve`"),
+        (".env", "OUTBOX=yes", f"Add outbox to {LIST}"),
+        (".env", "export OUTBOX_REPLICAS=1", f"Add outbox to {LIST}"),
+        (".env", "SMS_REPLICAS='2'", f"Add sms to {LIST}"),
+        (".env", "CHAT_REPLICAS=1", f"Add chat to {LIST}"),
+        (".env", "COMPOSE_PROFILES=own,inbox", f"Add inbox to {LIST}"),
+        (".env", "OUTBOX_URLS=http://relay:8009", "TIDINGS_GATEWAY_OUTBOX_URL"),
+        (".env", "TELEGRAM_TOKEN_FILE=./token", "secrets/chat_telegram_token"),
+        ("tidings.env", f"{LIST}=inbox\nTIDINGS_USERS_URL=http://127.0.0.1:8001", "TIDINGS_USERS_URL"),
+        ("tidings.env", f"#{LIST}=inbox", f"lacks {LIST}"),
+    ],
+)
+def test_removed_setting_names_its_replacement(server, file, line, replacement):
+    """No container is stopped."""
+    server.start()
+    (server.clone() / file).write_text(line)
     done = server.run(UPGRADE, image="new")
     assert (done.returncode, server.state["least"]) == (1, {})
-    assert "no longer has the service database" in done.stderr
+    assert replacement in done.stderr
 
 
-def test_new_installation_needs_an_image_with_serve(server):
-    """An older image is rejected while Tidings still runs."""
-    server.run(PREPARE, "small")
-    server.start(base="compose.small.yaml", services=("tidings",))
-    done = server.run(UPGRADE, image="1.0")
-    assert (done.returncode, server.state["least"]) == (1, {})
-    assert "`tidings serve`" in done.stderr
-
-
-def test_upgrade_after_a_split_of_1_0(server):
-    """The ended containers `tidings` and `secrets` of compose.small.yaml are not started again."""
+def test_removed_settings_that_cannot_matter(server):
+    """They may stay, as may the numbers of processes, and addresses of other machines."""
     server.start_small()
-    server.add_to_small("secrets")
-    for service in ("tidings", "secrets"):
-        server.run("docker", "compose", "--file", "compose.small.yaml", "stop", service)
+    with (server.clone() / ".env").open("a") as file:
+        file.write("\nTIDINGS_COMMAND=serve\nOUTBOX=yes\nSMS_REPLICAS=1\nCHAT_REPLICAS=0\nOUTBOX_URLS=\n")
+    addresses = "TIDINGS_PUBLIC_URL=http://localhost:8000\nTIDINGS_CHAT_URL=http://chat.internal:8010"
+    (server.clone() / "tidings.env").write_text(f"{LIST}=sms,outbox\n{addresses}")
+    assert server.run(UPGRADE, image="new").returncode == 0
+
+
+def test_upgrade_after_a_split(server):
+    """The stopped container `tidings` of compose.small.yaml is not started again."""
+    server.start_small()
+    server.run("docker", "compose", "--file", "compose.small.yaml", "stop", "tidings")
     server.start(services=("gateway", "email"))
     assert server.run(UPGRADE, image="new").returncode == 0
     assert [server.images(one) for one in ("tidings", "secrets", "gateway")] == [
@@ -169,26 +177,6 @@ def test_unhealthy_release_stops_the_upgrade(server):
     assert server.run(UPGRADE).returncode == 0
     assert server.images("gateway") == ["old", "old"]
     assert server.state["least"]["gateway"] == 1
-
-
-def test_going_back_to_1_0_and_forward(server):
-    """Containers that release 1.0 lacks are removed, and the next upgrade starts them again."""
-    server.start()
-    assert server.run(UPGRADE, image="1.0").returncode == 0
-    assert [server.images(one) for one in SERVICES] == [["1.0", "1.0"], ["1.0", "1.0"], ["1.0"], [], []]
-    assert server.run(UPGRADE, image="new").returncode == 0
-    assert [set(server.images(one)) for one in SERVICES] == [{"new"}] * len(SERVICES)
-
-
-def test_stopped_installation_changes_its_release(server):
-    """Stopped containers are replaced too, so release 1.0 never has to run beside this one."""
-    server.start()
-    for image in ("1.0", "new"):
-        for service in SERVICES:
-            server.run("docker", "compose", "--file", "compose.production.yaml", "stop", service)
-        assert server.run(UPGRADE, image=image).returncode == 0
-        containers = server.state["containers"].values()
-        assert {(one["image"], one["healthy"]) for one in containers} == {(image, True)}
 
 
 def test_major_version_needs_a_stop(server):
@@ -227,8 +215,8 @@ def test_new_installations_differ(server):
     for clone in ("production", "staging"):
         assert server.run(PREPARE, "small", clone=clone).returncode == 0
     first, second = dot_env(server.clone()), dot_env(server.clone("staging"))
-    assert first.keys() == {"PROJECT_NAME", "TIDINGS_IMAGE", "TIDINGS_COMMAND", "STORAGE_PASSWORD"}
-    assert first.items() & second.items() == {("TIDINGS_COMMAND", "serve")}
+    assert first.keys() == {"PROJECT_NAME", "TIDINGS_IMAGE", "STORAGE_PASSWORD"}
+    assert first.items() & second.items() == set()
     first, second = dot_env(server.clone(), "tidings.env"), dot_env(server.clone("staging"), "tidings.env")
     assert {name for name in first if first[name] != second[name]} == {SECRET, FIRST_KEY}
     assert {stat.S_IMODE((server.clone() / name).stat().st_mode) for name in (".env", "tidings.env")} == {

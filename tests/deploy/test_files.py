@@ -16,13 +16,11 @@ pytestmark = pytest.mark.expensive
 
 ROOT = Path(__file__).parents[2]
 TOOLS = Path(sys.executable).parent
-SMALL_COMMANDS = "deploy/compose/commands.yaml"
 LINTERS = {
     "Dockerfile": [TOOLS / "hadolint"],
     "compose.yaml": [TOOLS / "check-jsonschema", "--builtin-schema", "vendor.compose-spec"],
     "compose.small.yaml": [TOOLS / "check-jsonschema", "--builtin-schema", "vendor.compose-spec"],
     "compose.production.yaml": [TOOLS / "check-jsonschema", "--builtin-schema", "vendor.compose-spec"],
-    SMALL_COMMANDS: [TOOLS / "check-jsonschema", "--builtin-schema", "vendor.compose-spec"],
 }
 INSTALLED_LINTERS = {
     "deploy/prometheus/prometheus.yaml": ["promtool", "check", "config", "--syntax-only"],
@@ -78,23 +76,13 @@ def test_mounted_files_exist(name: str) -> None:
 def test_no_container_runs_the_default_command(name: str) -> None:
     """The image would start all of Tidings."""
     for service, one in _services(name).items():
-        assert "tidings" not in one["image"] or one.keys() & {"command", "entrypoint", "extends"}, service
-
-
-def test_existing_small_installations_keep_their_command() -> None:
-    """Without a choice in .env, the process has the ports of 1.2, and no administrator's URL."""
-    shared = _services("compose.small.yaml")["tidings"]
-    assert shared["extends"] == {"file": SMALL_COMMANDS, "service": "${TIDINGS_COMMAND:-run-all}"}
-    own = _services(SMALL_COMMANDS)["run-all"]
-    assert own["command"] == ["run", "all"]
-    assert [port.rpartition(":")[2] for port in own["ports"]] == ["8004", "8005"]
-    assert "postgresql://" not in str([shared, own])
+        assert "tidings" not in one["image"] or one.keys() & {"command", "entrypoint"}, service
 
 
 def test_serve_has_the_login_of_the_restore() -> None:
     """It then owns the restored tables."""
     restore = _services("compose.small.yaml")["restore"]["environment"]
-    serve = _services(SMALL_COMMANDS)["serve"]["environment"]
+    serve = _services("compose.small.yaml")["tidings"]["environment"]
     assert serve["DATABASE_URL"] == restore["TIDINGS_ADMIN_DATABASE_URL"]
 
 

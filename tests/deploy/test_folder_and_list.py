@@ -99,32 +99,6 @@ async def test_separate_processes(installation: Installation) -> None:
         await installation.stop(service)
 
 
-async def test_channel_without_its_service(installation: Installation) -> None:
-    """If its address leads to a process that does not run it, the channel is rejected with a warning."""
-    await installation.spawn(
-        "all", **variables(installation, "") | {"TIDINGS_SMS_URL": installation.url("sms")}
-    )
-    await installation.until_ready(*CORE)
-    await installation.start()
-    response = await installation.http.post("/v1/notifications", json=TEXT)
-    assert await installation.stop("all") == 0
-    assert (response.status_code, response.json()["code"]) == (422, "channel_not_set_up")
-    assert [one["channel"] for one in logged(installation, "channel_without_service")] == ["sms"]
-
-
-async def test_separate_service_beside_one_process(installation: Installation) -> None:
-    """Without the list, another process on the machine may send a channel. The start names its setting."""
-    env = variables(installation, "") | {"TIDINGS_SMS_URL": installation.url("sms")}
-    del env["TIDINGS_OPTIONAL_SERVICES"]
-    await installation.spawn("all", **env)
-    await installation.spawn("sms", **variables(installation, "sms"))
-    await installation.until_ready(*CORE, "sms")
-    await send_text(installation, "beside")
-    for process in ("sms", "all"):
-        assert await installation.stop(process) == 0
-    assert "TIDINGS_SMS_PROVIDERS_FILE" in logged(installation, "channel_without_service")[-1]["remedy"]
-
-
 async def test_listed_service_without_its_file(installation: Installation) -> None:
     """The process does not start, and names the file."""
     process = await installation.spawn("all", **variables(installation, "outbox"))

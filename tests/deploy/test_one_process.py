@@ -144,11 +144,11 @@ async def test_split_under_load(installation: Installation) -> None:
 
 
 async def test_installation_without_optional_channels(installation: Installation) -> None:
-    """Without the settings of optional channels, all other services run, and these channels are rejected."""
+    """With the list `none`, all other services run, and these channels are rejected."""
     optional = [channel for channel in Channel if channel.is_optional]
     settings = ("DATABASE_URL_FILE", "PROVIDERS_FILE", "URL")
     unset = {f"TIDINGS_{channel.upper()}_{setting}": "" for channel in optional for setting in settings}
-    await installation.spawn("all", **unset)
+    await installation.spawn("all", **unset, TIDINGS_OPTIONAL_SERVICES="none")
     await installation.until_ready(*(PORTS.keys() - set(optional)))
     key = (installation.folder / "secrets" / "gateway_bootstrap_api_key").read_text()
     installation.http.headers["Authorization"] = f"Bearer {key}"
@@ -163,12 +163,13 @@ async def test_installation_without_optional_channels(installation: Installation
 
 
 async def test_outbox_without_its_database(installation: Installation) -> None:
-    """With its settings, the relay runs too. If its database is down, only the doctor's findings change."""
+    """If it is listed, the relay runs too. If its database is down, only the doctor's findings change."""
     port = free_port()
     key = (installation.folder / "secrets" / "gateway_bootstrap_api_key").read_text()
     relay = {"DATABASE_URL": f"postgresql://relay:hidden@127.0.0.1:{free_port()}/shop", "API_KEY": key}
     relay |= {"PORT": str(port), "URL": f"http://127.0.0.1:{port}"}
-    await installation.spawn("all", **{f"TIDINGS_OUTBOX_{name}": value for name, value in relay.items()})
+    settings = {f"TIDINGS_OUTBOX_{name}": value for name, value in relay.items()}
+    await installation.spawn("all", **settings, TIDINGS_OPTIONAL_SERVICES="inbox,sms,chat,outbox")
     await installation.until_ready(*PORTS)
     installation.http.headers["Authorization"] = f"Bearer {key}"
     await Callers(installation).send_to("ada@example.com")

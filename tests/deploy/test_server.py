@@ -123,7 +123,8 @@ async def server(service_database, own_valkey_url, tmp_path):
 
 def write_config(config, port, secrets):
     (config / "secrets").mkdir(parents=True)
-    (config / "tidings.env").write_text(f"TIDINGS_USERS_PORT={port}\nTIDINGS_TEMPLATES_PORT={port}\n")
+    ports = f"TIDINGS_USERS_PORT={port}\nTIDINGS_TEMPLATES_PORT={port}\n"
+    (config / "tidings.env").write_text(f"{ports}TIDINGS_OPTIONAL_SERVICES=none\n")
     for name, value in secrets.items():
         (config / "secrets" / name).write_text(value)
 
@@ -161,6 +162,13 @@ def test_a_release_goes_live_or_is_taken_back(ssh_config, release, server):
     done = deploy(with_version(release, "99.0.0"))
     assert (done.returncode, "cannot run beside it" in done.stderr) == (1, True), done.stdout + done.stderr
     assert (is_ready(), list((home / "releases").iterdir())) == (True, [good])
+
+    # So are settings without the list, which would leave the optional services stopped.
+    settings = (config / "tidings.env").read_text()
+    (config / "tidings.env").write_text(settings.replace("TIDINGS_OPTIONAL", "#"))
+    done = deploy(release)
+    assert (done.returncode, "lacks TIDINGS_OPTIONAL_SERVICES" in done.stderr) == (1, True), done.stderr
+    (config / "tidings.env").write_text(settings)
 
     # The version is the same, and the old process stays healthy.
     options = ["--home", home, "--config", config, "--services", "users", "--patience", "1"]

@@ -59,24 +59,14 @@ def prepare(tmp_path):
     for name, value in SECRETS.items():
         (secrets / name).write_text(value)
 
-    def run(unit, release=RELEASE, **variables):
+    def run(unit, **variables):
         copies = tmp_path / unit
         copies.mkdir(exist_ok=True)
-        command = ["sh", UNITS / "tidings@.service.d/prepare.sh", unit, release, secrets]
+        command = ["sh", UNITS / "tidings@.service.d/prepare.sh", unit, RELEASE, secrets]
         environment = {"PATH": os.defpath, "RUNTIME_DIRECTORY": str(copies), **variables}
         return subprocess.run(command, env=environment, capture_output=True, text=True, check=False), copies
 
     return run
-
-
-@pytest.fixture
-def release_1_0(tmp_path):
-    """A release that, like 1.0, has neither `tidings services` nor `tidings secrets`."""
-    program = tmp_path / "release/bin/tidings"
-    program.parent.mkdir(parents=True)
-    program.write_text("#!/bin/sh\necho \"Error: No such command '$1'.\" >&2\nexit 2\n")
-    program.chmod(0o755)
-    return program.parents[1]
 
 
 def test_systemd_takes_them(tmp_path):
@@ -135,20 +125,6 @@ def test_a_missing_folder_fails_the_start(prepare, tmp_path):
     shutil.rmtree(tmp_path / "secrets")
     done, _ = prepare("gateway")
     assert (done.returncode, str(tmp_path / "secrets") in done.stderr) == (255, True), done.stderr
-
-
-def test_release_1_0_gets_its_variables(prepare, release_1_0, tmp_path):
-    """After a return to 1.0, variables name its secrets, unless the operator has set them."""
-    done, copies = prepare("users", release_1_0, TIDINGS_CACHE_URL_FILE="/elsewhere")
-    assert done.returncode == 0, done.stderr
-    names = ("service_secret", "metrics_token", "users_database_url")
-    variables = read_variables(tmp_path / "users.env")
-    assert variables == {f"TIDINGS_{name.upper()}_FILE": str(copies / name) for name in names}
-    assert {file.name: file.read_text() for file in copies.iterdir()} == {one: SECRETS[one] for one in names}
-
-    shutil.rmtree(copies)  # as systemd does when the unit stops
-    assert prepare("users")[0].returncode == 0
-    assert not (tmp_path / "users.env").exists()
 
 
 def test_every_service_stops_in_order_with_the_gateway():

@@ -3,16 +3,12 @@
 import os
 import runpy
 import shutil
-import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
-from support.programs import require_program
-
 ROOT = Path(__file__).parents[2]
-RELEASE_1_0 = "f75ddc97"
 TEMPLATE = "tidings@.service"
 
 
@@ -22,12 +18,9 @@ def read_all(folder):
 
 @pytest.fixture
 def folder(tmp_path):
-    """The folder of a server's units, with those of release 1.0 and a drop-in of the operator."""
+    """The folder of a server's units, with a drop-in of the operator."""
     folder = tmp_path / "system"
-    folder.mkdir()
-    command = [require_program("git"), "archive", f"{RELEASE_1_0}:deploy/systemd"]
-    archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=True).stdout
-    subprocess.run(["tar", "-x", "--exclude", "tidings.env"], cwd=folder, input=archive, check=True)
+    (folder / "tidings@all.service.d").mkdir(parents=True)
     (folder / "tidings@all.service.d/site.conf").write_text("[Service]\nLoadCredential=own:/etc/own\n")
     return folder
 
@@ -54,14 +47,12 @@ def deploy_units(folder, tmp_path, monkeypatch):
     return update
 
 
-def test_units_of_1_0_are_replaced_and_come_back(deploy_units, folder, tmp_path):
-    """The lists of secrets go, the operator's drop-in stays, and a return restores every file."""
+def test_units_are_installed_and_taken_back(deploy_units, folder, tmp_path):
+    """The operator's drop-in stays, and a return restores every file."""
     before = read_all(folder)
     units = deploy_units()
     after = read_all(folder)
-    assert [name for name, text in after.items() if "LoadCredential" in text] == [
-        "tidings@all.service.d/site.conf"
-    ]
+    assert before.items() < after.items()
     assert f"ExecStart={tmp_path}/current/bin/tidings run %i" in after[TEMPLATE]
     units.revert()
     assert read_all(folder) == before
@@ -77,18 +68,10 @@ def test_each_release_replaces_the_units_before(deploy_units, folder):
 
 def test_an_edited_unit_keeps_all_units(deploy_units, folder, capsys):
     """The edited unit still needs its drop-ins, and the output names it."""
+    deploy_units()
     with (folder / TEMPLATE).open("a") as unit:
         unit.write("# mine\n")
     before = read_all(folder)
-    deploy_units()
+    deploy_units("# later\n")
     assert read_all(folder) == before
     assert f"{folder / TEMPLATE} was changed" in capsys.readouterr().out
-
-
-def test_an_edited_list_of_secrets_stays(deploy_units, folder):
-    """A drop-in of 1.0 with the operator's lines is the operator's, and the units are still replaced."""
-    edited = folder / "tidings@email.service.d/secrets.conf"
-    edited.write_text(edited.read_text() + "LoadCredential=own:/etc/own\n")
-    deploy_units()
-    assert edited.read_text().endswith("own\n")
-    assert "prepare.sh" in (folder / TEMPLATE).read_text()

@@ -54,27 +54,21 @@ def test_countries_are_required_in_production(settings_with, countries, message)
 
 @pytest.mark.parametrize("written", ['["GB", "IE"]', '"gb, ie"'])
 def test_countries_in_the_providers_file(settings_with, written):
-    """The providers file may list the countries, and the variable takes precedence."""
+    """The providers file may list the countries, unless the variable does."""
     file = f'countries = {written}\n[providers.own]\nkind = "console"\nfrom = "Shop"'
     settings = settings_with(file, TIDINGS_SMS_COUNTRIES="")
     assert (settings.limits().countries, list(settings.providers().configs)) == (("GB", "IE"), ["own"])
-    assert settings_with(file, TIDINGS_SMS_COUNTRIES="FR").limits().countries == ("FR",)
+    with pytest.raises(
+        SettingsError, match="TIDINGS_SMS_COUNTRIES and `countries` in the providers file"
+    ):
+        settings_with(file, TIDINGS_SMS_COUNTRIES="FR")
 
 
-@pytest.mark.parametrize(
-    ("variable", "place", "ignored"),
-    [
-        ("", "`countries` in the providers file", False),
-        ("IE,GB,FR", "TIDINGS_SMS_COUNTRIES", False),
-        ("FR", "TIDINGS_SMS_COUNTRIES", True),
-    ],
-)
-def test_place_of_the_countries(settings_with, variable, place, ignored):
-    """Remedies name the list that is in use. Countries of the file that the variable drops are a concern."""
-    file = 'countries = ["GB", "IE"]\n[providers.own]\nkind = "console"\nfrom = "Shop"'
-    settings = settings_with(file, TIDINGS_SMS_COUNTRIES=variable)
-    assert settings.limits().listed_in == place
-    assert ("lacks GB, IE" in settings.concerns().get("ignored_settings", "")) is ignored
+def test_place_of_the_countries(settings_with):
+    """Remedies name the list that is in use."""
+    in_file = settings_with('countries = ["GB"]', TIDINGS_SMS_COUNTRIES="")
+    assert in_file.limits().listed_in == "`countries` in the providers file"
+    assert settings_with("").limits().listed_in == "TIDINGS_SMS_COUNTRIES"
 
 
 @pytest.mark.parametrize(

@@ -90,6 +90,7 @@ async def open_installation(
         providers.write_text(_resend(ports) if resend else _relay(ports))
         given["TIDINGS_EMAIL_PROVIDERS_FILE"] = str(providers)
         environment = service_environment(home, state, ports, engines, given)
+        environment["TIDINGS_OPTIONAL_SERVICES"] = "inbox,sms,chat,outbox"
 
         async def run(name: str, code: Path, *services: str) -> int:
             log = home.log_file(name)

@@ -55,11 +55,20 @@ secrets.existing and secrets.values are both set. Leave one of them out
 secrets.existing is not set: name a Secret, such as the one from `kubectl create secret generic tidings --from-file=secrets/`
 {{- end }}
 {{- /* A new list replaces the old one, which must not stop the bell by accident. */}}
-{{- $named := concat (.Values.optionalServices | default list) (include "tidings.optionalServices" . | fromJsonArray) }}
+{{- $named := .Values.optionalServices | default list }}
 {{- if not (or (has "inbox" $named) (has "no-inbox" $named) (has "none" $named)) }}
 {{- if lookup "v1" "Service" .Release.Namespace (print (include "tidings.name" .) "-inbox") }}
 optionalServices lacks inbox, which is running. Add inbox to keep it, or no-inbox to remove it
 {{- end }}
+{{- end }}
+{{- /* These forms of 1.x would be ignored without a sign. */}}
+{{- range list "inbox" "sms" "chat" "outbox" }}
+{{- if and (get $.Values . | default dict).enabled (not (or (has . $named) (has (print "no-" .) $named))) }}
+{{ . }}.enabled no longer exists. Add {{ . }} to optionalServices
+{{- end }}
+{{- end }}
+{{- range $key, $_ := pick (.Values.secrets.values | default dict) "providers" "dkim_key" "fcm_credentials" "certificate" "key" "openid_client_secret" }}
+secrets.values.{{ $key }} must begin with the name of its service, as in email_dkim_key or intake_certificate
 {{- end }}
 {{- end }}
 
@@ -207,5 +216,7 @@ settings.TIDINGS_EMAIL_SMTP_HOST is not set: the mail server, such as smtp.examp
 {{- $countries := or .root.Values.sms.countries (contains "countries" $smsProviders) (include "tidings.gives" (list $given "sms" "countries" "environment")) }}
 {{- if and (has "sms" .running) $smsProviders (not $countries) }}
 sms_providers.toml lacks the countries of your users. Begin it with a line such as: countries = ["GB", "IE"]
+{{- else if and (has "sms" .running) .root.Values.sms.countries (regexMatch `(?m)^\s*countries\s*=` (splitList "[providers" $smsProviders | first)) }}
+sms.countries and `countries` in sms_providers.toml are both set. Leave one of them out
 {{- end }}
 {{- end }}

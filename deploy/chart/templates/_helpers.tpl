@@ -18,12 +18,12 @@ app.kubernetes.io/instance: {{ .root.Release.Name }}
 app.kubernetes.io/component: {{ .service }}
 {{- end }}
 
-{{/* The optional services that are turned on, as JSON: those of the list, and those with `<service>.enabled`. */}}
+{{/* The optional services that are turned on, as JSON. */}}
 {{- define "tidings.optionalServices" -}}
 {{- $services := list -}}
 {{- $listed := .Values.optionalServices | default list -}}
 {{- range list "inbox" "sms" "chat" "outbox" -}}
-  {{- if and (or (has . $listed) (index $.Values .).enabled) (not (has (print "no-" .) $listed)) -}}
+  {{- if and (has . $listed) (not (has (print "no-" .) $listed)) -}}
     {{- $services = append $services . -}}
   {{- end -}}
 {{- end -}}

@@ -20,32 +20,9 @@
 {{- $keys | toJson -}}
 {{- end }}
 
-{{/*
-"true" if the pod mounts named keys, instead of copying its files from the Secret. That is so with `secrets.keys`, and
-with two forms of `secrets.values` from release 1.0 that would not work with the copy.
-*/}}
+{{/* "true" if the pod mounts the keys in `secrets.keys`, instead of copying its files from the Secret. */}}
 {{- define "tidings.mountsKeys" -}}
-{{- $values := .root.Values -}}
-{{- $mounts := and $values.secrets.existing $values.secrets.keys -}}
-{{- /* These keys lack the name of their service. */ -}}
-{{- if pick ($values.secrets.values | default dict) "providers" "dkim_key" "fcm_credentials" "certificate" "key" "openid_client_secret" -}}
-  {{- $mounts = true -}}
-{{- end -}}
-{{- /* These services get no shared keys, but their settings may name one by its path. */ -}}
-{{- if has .service (list "console" "intake" "outbox") -}}
-  {{- $own := list -}}
-  {{- range $name, $value := merge dict ($values.settings | default dict) ($values.secrets.values | default dict) -}}
-    {{- if hasPrefix (print $.service "_") (trimPrefix "TIDINGS_" $name | lower) -}}
-      {{- $own = append $own $value -}}
-    {{- end -}}
-  {{- end -}}
-  {{- range $key, $_ := $values.secrets.values -}}
-    {{- if and (not (hasPrefix $.service $key)) (contains (print "/run/secrets/tidings/" $key) (join " " $own)) -}}
-      {{- $mounts = true -}}
-    {{- end -}}
-  {{- end -}}
-{{- end -}}
-{{- if $mounts }}true{{ end -}}
+{{- if and .root.Values.secrets.existing .root.Values.secrets.keys }}true{{ end -}}
 {{- end }}
 
 {{/* The named keys that such a pod mounts, as JSON: its own and the shared ones, but not those of other services. */}}
@@ -88,14 +65,7 @@ initContainers:
     {{- include "tidings.copyingContainer" .root | nindent 4 }}
     {{- /* A pod reserves only the larger of this container and its service, so the same resources cost nothing. */}}
     resources: {{- toYaml (index .root.Values.services .service).resources | nindent 6 }}
-    command:
-      - sh
-      - -c
-      - |
-        tidings secrets copy --from /run/secrets/all --to /run/secrets/tidings {{ .service }} && exit
-        tidings secrets --help > /dev/null 2>&1 ||
-          echo 'The image is too old for this chart. Set image.tag to a newer one, or go back with: helm rollback' >&2
-        exit 1
+    command: [tidings, secrets, copy, --from, /run/secrets/all, --to, /run/secrets/tidings, {{ .service }}]
   {{- if eq .service "intake" }}
   # The intake reads a renewed certificate without a restart, so its copy has to follow the Secret.
   - name: renewed-secrets

@@ -11,13 +11,13 @@ from tidings.cli.installation.signals import hold_stop_signals, wait_for_stop
 from tidings.cli.installation.start_log import log_turned_off
 from tidings.cli.ports import ALL, SERVICES, TOGETHER
 from tidings.cli.processes.entry_point import exit_on_wrong_settings, run_service
-from tidings.contracts.channels import CHANNELS, ENABLED_BY
+from tidings.contracts.channels import CHANNELS, OPTIONAL_SERVICES
 
 _HELP = f"""Run one service, or all, until SIGTERM.
 
 The services are gateway, users, templates, {", ".join(CHANNELS)}, console, intake, outbox and simulator.
 `all` runs every service except the simulator in one process, as `tidings serve` does. Of
-{", ".join(ENABLED_BY)}, it runs those in {LIST_VARIABLE}. If you need more, start processes of each
+{", ".join(OPTIONAL_SERVICES)}, it runs those in {LIST_VARIABLE}. If you need more, start processes of each
 service instead, with the same settings. Services read their settings from TIDINGS_… variables, and from the
 files in TIDINGS_SECRETS_FOLDER.
 """

@@ -19,12 +19,8 @@ CHANNELS: Final[Mapping[Channel, ChannelDefinition]] = {
     Channel.SMS: sms.DEFINITION,
     Channel.CHAT: chat.DEFINITION,
 }
-ENABLED_BY: Final = {
-    str(channel): f"TIDINGS_{channel.upper()}_{one.enabled_by}"
-    for channel, one in CHANNELS.items()
-    if one.enabled_by
-} | {"outbox": "TIDINGS_OUTBOX_DATABASE_URL"}
-"""The optional services, each with the variable that turns it on besides TIDINGS_OPTIONAL_SERVICES."""
+OPTIONAL_SERVICES: Final = (*(str(channel) for channel in CHANNELS if channel.is_optional), "outbox")
+"""The services that TIDINGS_OPTIONAL_SERVICES turns on."""
 
 SINGLE_KINDS: Final = tuple(dict.fromkeys(one.single_kind for one in CHANNELS.values() if one.single_kind))
 """The kinds of address of which a user has at most one. An earlier kind comes first in identifying a user."""

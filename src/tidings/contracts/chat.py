@@ -250,7 +250,6 @@ DEFINITION: Final = ChannelDefinition(
     fields={"title": "Title", "body": "Text", "link": "Link to open"},
     address=DESTINATION,
     port=8010,
-    enabled_by="URL",
     advice={
         Reason.CREDENTIAL_REFUSED: "If the response comes from a destination, its URL no longer works. Get a "
         "new URL, add it to the user, and remove the old destination. Otherwise, correct the setting that it "

@@ -59,8 +59,6 @@ class ChannelDefinition:
     address: AddressKind | None
     """None if the id of a user is enough."""
     port: int
-    enabled_by: str | None = None
-    """The setting of the service without which `tidings run all` leaves it out."""
     has_webhooks: bool = False
     """Whether its providers send delivery reports."""
     has_quiet_hours: bool = True

@@ -242,6 +242,5 @@ DEFINITION: Final = ChannelDefinition(
     address=None,
     port=8007,
     reactions=(Reaction.SEEN, Reaction.CLICKED),
-    enabled_by="DATABASE_URL",
     has_quiet_hours=False,
 )

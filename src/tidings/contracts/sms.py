@@ -231,6 +231,5 @@ DEFINITION: Final = ChannelDefinition(
     fields={"text": "Text"},
     address=PHONE_NUMBER,
     port=8008,
-    enabled_by="PROVIDERS_FILE",
     has_webhooks=True,
 )

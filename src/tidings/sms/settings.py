@@ -59,11 +59,13 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
         """Check the countries, in the setting and in the providers file.
 
         Raises:
-            SettingsError: one of them does not exist, or none are listed in production.
+            SettingsError: one does not exist, both places have a list, or neither has one in production.
         """
         in_file = self._countries_of_file()
         if unknown := unknown_country(self.countries):
             fault = f"TIDINGS_SMS_COUNTRIES is malformed: {unknown}"
+        elif self.countries and in_file:
+            fault = f"{COUNTRIES_VARIABLE} and {COUNTRIES_IN_FILE} are both set. Leave one of them out"
         elif self.environment == "production" and not (self.countries or in_file):
             fault = (
                 "TIDINGS_SMS_COUNTRIES is not set. List the countries of your users, for example GB,IE, "
@@ -94,14 +96,7 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
         return SmsLimits(countries, self.other_countries_per_day, self.number_per_hour, listed_in)
 
     def concerns(self) -> dict[str, str]:
-        concerns = {**super().concerns(), **simulator_concerns(self.providers())}
-        ignored = [one for one in self._countries_of_file() if one not in self.countries]
-        if self.countries and ignored:
-            concerns["ignored_settings"] = (
-                f"{COUNTRIES_VARIABLE} replaces {COUNTRIES_IN_FILE}, and lacks {', '.join(ignored)}. "
-                "List all countries in one of the two places, and remove the other list"
-            )
-        return concerns
+        return {**super().concerns(), **simulator_concerns(self.providers())}
 
     def providers(self) -> Providers:
         """The providers from the providers file.

@@ -9,12 +9,12 @@ from urllib.parse import urlsplit
 from tidings.cli.installation.services import (
     LIST_VARIABLE,
     enabled_services,
-    listed,
+    refuse_former_switches,
     removed,
     services_together,
 )
 from tidings.cli.ports import DEFAULT_PORTS, LOOPBACK
-from tidings.contracts.channels import CHANNELS, ENABLED_BY
+from tidings.contracts.channels import CHANNELS
 from tidings.kit.settings import Port, Settings, SettingsError, load_settings, read_setting
 
 HOST_VARIABLE = "TIDINGS_SERVICES_HOST"
@@ -37,33 +37,29 @@ def local_address(service: str, environ: Mapping[str, str]) -> tuple[str, int]:
 
 def addresses_apart(environ: Mapping[str, str]) -> dict[str, str]:
     """The variables to add for a service that has a process of its own."""
-    if listed(environ) is None and not environ.get(HOST_VARIABLE):
-        return {}
+    if LIST_VARIABLE not in environ and not environ.get(HOST_VARIABLE):
+        return {}  # each address is a setting, as in the chart
     urls = {service: _url_apart(service, environ) for service in enabled_services(environ)}
     return _as_variables(urls, environ)
 
 
 def addresses_together(environ: Mapping[str, str]) -> dict[str, str]:
     """The variables to add for `tidings run all`. An empty value takes an address away."""
+    refuse_unlisted_services(environ)
     urls = {one: _build_url(*local_address(one, environ)) for one in services_together(environ)}
-    if listed(environ) is None:
-        # An optional service is then offered exactly if its address is set. Another process may run it.
-        return _as_variables({one: url for one, url in urls.items() if one not in ENABLED_BY}, environ)
-    variables = _as_variables(urls, environ)
-    for channel in channels_without_service(environ):
-        variables |= _without_address(channel)
-        if _given_url(channel, {**environ, **variables}):
-            raise SettingsError(
-                f"The secrets folder has the address {channel}_url, but that service does not run. "
-                f"Add {channel} to {LIST_VARIABLE}, or remove the file"
-            )
-    return variables
+    return _as_variables(urls, environ)
 
 
-def channels_without_service(environ: Mapping[str, str]) -> list[str]:
-    """The channels whose address leads to this machine, although `tidings run all` does not start them."""
+def refuse_unlisted_services(environ: Mapping[str, str]) -> None:
+    """Raise `SettingsError` if the settings expect a service that `tidings run all` would not start."""
     running = services_together(environ)
-    return [str(one) for one in CHANNELS if one not in running and _leads_here(one, environ)]
+    refuse_former_switches(running, environ)
+    for channel in CHANNELS:
+        if channel not in {*running, *removed(environ)} and _leads_here(channel, environ):
+            raise SettingsError(
+                f"TIDINGS_{channel.upper()}_URL leads to this machine, but {LIST_VARIABLE} lacks {channel}. "
+                f"Add {channel} to that list, or remove the address"
+            )
 
 
 def own_url(service: str, environ: Mapping[str, str]) -> str:

@@ -11,9 +11,8 @@ import structlog
 from msgspec import structs
 
 from tidings.cli.installation.file_rules import owner_of
-from tidings.cli.installation.services import LIST_VARIABLE, listed
+from tidings.cli.installation.services import LIST_VARIABLE
 from tidings.cli.ports import SERVICES
-from tidings.contracts.channels import ENABLED_BY
 from tidings.kit.formats.pasted_values import find_paste_mistake, unwrap_value
 from tidings.kit.memory_files import is_file_text
 from tidings.kit.secrets_folder import (
@@ -47,15 +46,15 @@ _REFERENCE = re.compile(r"\$\{(\w+)\}")
 log = structlog.get_logger(__name__)
 
 
-def warn_of_settings(process: str, services: Sequence[Service[Any]], unserved: Sequence[str] = ()) -> None:
-    """Name what none of the `services` reads, doubtful values, and the `unserved` channels."""
+def warn_of_settings(process: str, services: Sequence[Service[Any]]) -> None:
+    """Name what none of the `services` reads, and doubtful values."""
     misspelt = dict(_find_misspelt_variables(services, os.environ))
     doubtful = dict(_find_doubtful_values(os.environ))
     unused: dict[str, str | None] = {}
     for service in services if os.environ.get(FOLDER_VARIABLE) else ():
         with suppress(SettingsError):  # the start reports it, with those of the other services
             unused |= _find_unused_files(service.name, service.load_settings(os.environ), os.environ)
-    if unused or unserved or misspelt or doubtful:
+    if unused or misspelt or doubtful:
         _set_up_log(process, services[0].name)
     for file, meant in unused.items():
         remedy = f"Rename it to {meant}" if meant else "Give it the name of a setting, or remove it"
@@ -65,18 +64,6 @@ def warn_of_settings(process: str, services: Sequence[Service[Any]], unserved: S
     for variable, mistake in doubtful.items():
         remedy = _KEEP_VALUE if variable.endswith("SERVICE_SECRET") else "If the value is right, ignore this"
         log.warning("variable_used_as_pasted", variable=variable, detail=mistake, remedy=remedy)
-    for channel in unserved:
-        log.warning("channel_without_service", channel=channel, remedy=_remedy_for_channel(channel))
-
-
-def _remedy_for_channel(channel: str) -> str:
-    address = f"TIDINGS_{channel.upper()}_URL"
-    if listed(os.environ) is not None:
-        return f"Add {channel} to {LIST_VARIABLE}, or remove {address}"
-    return (
-        f"Its notifications wait unless another process runs {channel}. To run it here, set "
-        f"{ENABLED_BY[channel]}. To reject them, remove {address}"
-    )
 
 
 def log_turned_off(service: str) -> None:

@@ -10,7 +10,6 @@ from urllib.parse import urlsplit
 from tidings.cli.home import Home, HomeState
 from tidings.cli.ports import SERVICES, STORING, Ports, is_set
 from tidings.cli.setup.roles import role_url
-from tidings.contracts.channels import ENABLED_BY
 from tidings.contracts.codes import Channel
 from tidings.kit.formats.text_files import decode_text
 from tidings.kit.memory_files import name_file
@@ -46,7 +45,7 @@ class Engines:
 
 def services_of(environ: Mapping[str, str]) -> list[str]:
     """The services that `tidings up` runs. Only the outbox needs something that it cannot provide."""
-    return [name for name in SERVICES if name != "outbox" or is_set(ENABLED_BY[name], environ)]
+    return [name for name in SERVICES if name != "outbox" or is_set("TIDINGS_OUTBOX_DATABASE_URL", environ)]
 
 
 def service_environment(

@@ -6,7 +6,6 @@ Its warnings and errors are also a metric, so that each finding can raise an ale
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from http import HTTPStatus
 from time import monotonic
 
 from msgspec.structs import replace
@@ -15,8 +14,7 @@ from prometheus_client import Gauge
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.contracts.callbacks import ENDPOINT_SUBJECT
-from tidings.contracts.channels import ENABLED_BY
-from tidings.kit.data_format import STOP_OUTDATED
+from tidings.contracts.channels import OPTIONAL_SERVICES
 from tidings.kit.diagnosis.api import PROCESS
 from tidings.kit.diagnosis.check_runner import CHECK_TIMEOUT, CheckRunner
 from tidings.kit.diagnosis.configuration import fault_and_remedy
@@ -141,9 +139,7 @@ async def _diagnose_service(
     except RemoteUnavailable:
         return _ServiceFindings([_unresponsive_finding(subject, variable, reports)])
     except RemoteProblem as refused:
-        remedy = "Give all services the same TIDINGS_SERVICE_SECRET, and the same release"
-        if refused.problem.status == HTTPStatus.NOT_FOUND:  # the first format has no diagnosis
-            remedy = f"Check {variable}. If it is right, the service is outdated. {STOP_OUTDATED}"
+        remedy = f"Check {variable}. Give all services the same TIDINGS_SERVICE_SECRET, and the same release"
         return _ServiceFindings([subject.error(f"It rejects the gateway: {refused.code}", remedy)])
     return _ServiceFindings([subject.ok("It responds"), *found], response.headers.get(PROCESS))
 
@@ -180,18 +176,14 @@ def _unresponsive_finding(subject: Subject, variable: str, reports: Iterable[Pro
     if failed := failed_start(subject.name, reports):
         fault, remedy = fault_and_remedy(failed.failed_start or "")
         return subject.error(f"It could not start at {failed.process}: {fault}", remedy)
-    remedy = "Read the end of its log, and restart its process or container. "
-    if setting := ENABLED_BY.get(subject.name):
-        remedy += (
-            f"A shared process only starts it if {setting} is set, or TIDINGS_OPTIONAL_SERVICES lists it. "
-        )
-    remedy += f"If it runs, check whether {variable} is its address"
-    if setting or subject.name in _FRONT_ENDS:
-        remedy += ". If you do not use it, remove that variable, and "
-        is_opt_in = bool(setting) and subject.name != "inbox"
-        remedy += (
-            "take it off the list" if is_opt_in else f"add no-{subject.name} to TIDINGS_OPTIONAL_SERVICES"
-        )
+    remedy = (
+        "Read the end of its log, and restart its process or container. "
+        f"If it runs, check whether {variable} is its address"
+    )
+    if subject.name in {*OPTIONAL_SERVICES, *_FRONT_ENDS}:
+        is_opt_in = subject.name in OPTIONAL_SERVICES and subject.name != "inbox"
+        change = "take it off" if is_opt_in else f"add no-{subject.name} to"
+        remedy += f". If you do not use it, remove that variable, and {change} TIDINGS_OPTIONAL_SERVICES"
     return subject.error("It is not responding", remedy)
 
 

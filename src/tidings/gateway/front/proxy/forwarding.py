@@ -14,7 +14,7 @@ from litestar.response.base import ASGIResponse
 from multidict import CIMultiDict
 from yarl import URL
 
-from tidings.contracts.channels import ENABLED_BY
+from tidings.contracts.channels import OPTIONAL_SERVICES
 from tidings.kit.errors import Problem, ProblemError, TooSlow, Unavailable
 from tidings.kit.http.callers import until_caller_leaves
 from tidings.kit.http.duplex import DuplexResponse
@@ -92,7 +92,7 @@ def missing_service_error(name: str) -> Unavailable:
     """The error for a request that needs a service that this installation does not run."""
     variable = f"TIDINGS_GATEWAY_{name.upper()}_URL"
     message = f"The gateway does not know the address of the {name} service. Set {variable}"
-    if name in ENABLED_BY:
+    if name in OPTIONAL_SERVICES:
         message = (
             f"This installation has no {name} service. Add {name} to TIDINGS_OPTIONAL_SERVICES. "
             f"If the service runs separately, set {variable}"
