@@ -58,9 +58,7 @@ def test_countries_in_the_providers_file(settings_with, written):
     file = f'countries = {written}\n[providers.own]\nkind = "console"\nfrom = "Shop"'
     settings = settings_with(file, TIDINGS_SMS_COUNTRIES="")
     assert (settings.limits().countries, list(settings.providers().configs)) == (("GB", "IE"), ["own"])
-    with pytest.raises(
-        SettingsError, match="TIDINGS_SMS_COUNTRIES and `countries` in the providers file"
-    ):
+    with pytest.raises(SettingsError, match="TIDINGS_SMS_COUNTRIES and `countries` in the providers file"):
         settings_with(file, TIDINGS_SMS_COUNTRIES="FR")
 
 

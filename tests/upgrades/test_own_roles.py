@@ -8,8 +8,8 @@ from serve.hosting import open_platform, welcome_request
 from support.commands import run_command, run_process
 from support.polling import eventually
 from support.ports import free_port_base
-from support.servers import create_database
 from support.postgres import PostgresNode
+from support.servers import create_database
 from tidings.cli.ports import DEFAULT_PORTS
 from tidings.kit.ids import now
 from upgrades.conftest import PREVIOUS, extract_release
@@ -17,7 +17,9 @@ from upgrades.conftest import PREVIOUS, extract_release
 pytestmark = pytest.mark.expensive
 
 CONSOLE = "console.shop.example"
-OWNERS = "select distinct tableowner from pg_tables where schemaname not in ('pg_catalog', 'information_schema')"
+OWNERS = (
+    "select distinct tableowner from pg_tables where schemaname not in ('pg_catalog', 'information_schema')"
+)
 
 
 @pytest.fixture
@@ -39,7 +41,9 @@ async def test_serve_keeps_roles_keys_and_waiting_emails(platform, tmp_path_fact
     folder = platform.folder / "secrets"
     admin = {"TIDINGS_ADMIN_DATABASE_URL": platform.variables["DATABASE_URL"]}
     for step in (["secrets"], ["database", "--broker"]):
-        code, shown = await run_process(platform.folder, "init", *step, f"--folder={folder}", env=admin | previous)
+        code, shown = await run_process(
+            platform.folder, "init", *step, f"--folder={folder}", env=admin | previous
+        )
         assert code == 0, shown
     del platform.variables["TIDINGS_SERVICE_SECRET"], platform.variables["TIDINGS_GATEWAY_BOOTSTRAP_API_KEY"]
     platform.variables |= {
@@ -52,7 +56,9 @@ async def test_serve_keeps_roles_keys_and_waiting_emails(platform, tmp_path_fact
 
     base = free_port_base()
     ports = {f"TIDINGS_{name.upper()}_PORT": str(base + port - 8000) for name, port in DEFAULT_PORTS.items()}
-    old = await platform.start(("run", "all"), PORT=str(base), TIDINGS_OPTIONAL_SERVICES="inbox", **ports, **previous)
+    old = await platform.start(
+        ("run", "all"), PORT=str(base), TIDINGS_OPTIONAL_SERVICES="inbox", **ports, **previous
+    )
     push_port = ports["TIDINGS_PUSH_PORT"]
     await eventually(lambda: f'"port":{push_port}' in old.log)
     push_key = (await old.http.get(f"http://127.0.0.1:{push_port}/webpush/public-key")).text
