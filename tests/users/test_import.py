@@ -88,7 +88,7 @@ async def test_invalid_lines_are_reported(users: httpx.AsyncClient) -> None:
             b"{broken",
             b'{"external_id": "f-5", "surname": "L"}',
             b'{"external_id": "f-6", "name": "nul\\u0000"}',
-            b'{"name": "\xff"}',
+            b'{"name": "\\x"}',
             b'["f-8"]',
             b'{"external_id": "f-9"}\r',
         ]
@@ -144,13 +144,53 @@ async def test_unreadable_file_is_rejected(users: httpx.AsyncClient) -> None:
 
 
 @pytest.mark.parametrize(
-    ("body", "words"), [("external_id,name\nx,Ada\n", "text/csv"), ('[\n {"name": "Ada"}\n]', "JSON array")]
+    ("body", "words"),
+    [
+        ("external_id,name\nx,Ada\n", "text/csv"),
+        ('[\n {"name": "Ada"}\n]', "JSON array"),
+        ("[" + '{"name": "Ada"},' * 5_000 + "{}]", "JSON array"),
+    ],
+    ids=["CSV", "array", "array in a long line"],
 )
 async def test_invalid_ndjson_is_rejected_as_a_whole(users: httpx.AsyncClient, body: str, words: str) -> None:
     """There is one error, not one for each line."""
     answer = await users.post("/users/import", content=body, headers={"Content-Type": NDJSON})
     assert (answer.status_code, answer.json()["code"]) == (422, "unreadable_import")
     assert words in answer.json()["detail"]
+
+
+@pytest.mark.parametrize(
+    ("media_type", "first", "row", "last"),
+    [
+        (CSV, "email,name", "{}@example.com,Ada", "zoe@example.com,Zo?"),
+        (NDJSON, "", '{{"email": "{}@example.com"}}', '{"email": "zoe@example.com", "name": "Zo?"}'),
+        ("application/json", "[", '"{}@example.com",', '{"email": "zoe@example.com", "name": "Zo?"}]'),
+    ],
+    ids=["CSV", "NDJSON", "JSON"],
+)
+@pytest.mark.parametrize(("encoding", "invalid"), [("utf-8", b"\xeb"), ("utf-16-le", b"\0\xd8")])
+async def test_invalid_bytes_after_the_first_batch(
+    users: httpx.AsyncClient,
+    *,
+    media_type: str,
+    first: str,
+    row: str,
+    last: str,
+    encoding: str,
+    invalid: bytes,
+) -> None:
+    """In every format, the file is refused with that line, and the lines before it are not stored."""
+    text = "\n".join([first, *(row.format(f"early-{number}") for number in range(600)), last])
+    answer = await users.post(
+        "/suppressions/import?reason=manual",
+        content=text.encode(encoding).replace("?".encode(encoding), invalid),
+        headers={"Content-Type": f"{media_type}; charset={encoding}"},
+    )
+    assert (answer.status_code, answer.json()["code"]) == (422, "unreadable_import")
+    (fault,) = answer.json()["errors"]
+    assert fault["message"].startswith(f"Line 602: This line is not in {encoding.upper()}")
+    assert [one["parameter"] for one in fault["remedies"]] == ["charset"]
+    assert "early-" not in (await users.get("/suppressions")).text
 
 
 async def test_import_with_charset(users: httpx.AsyncClient) -> None:

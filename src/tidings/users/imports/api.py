@@ -39,6 +39,7 @@ from tidings.users.imports.reading.phones import ImportedPhones
 from tidings.users.imports.reading.rows import Options, Row
 from tidings.users.imports.reading.subjects import Subject
 from tidings.users.imports.reading.suppressed import SuppressionRow
+from tidings.users.imports.reading.uploads import check_ndjson
 from tidings.users.imports.reading.user_objects import read_ndjson
 from tidings.users.imports.reading.user_tables import read_users
 from tidings.users.imports.reading.workbooks import MAX_PACKED, SheetNeeded, Workbooks
@@ -441,10 +442,14 @@ async def _open_upload(
     elif media_type == JSON:
         async with spool(upload, MAX_JSON_BYTES, "A JSON list, unlike CSV or NDJSON,") as file:
             yield await read_json_list(TextFile(file, parameters.get("charset")))
-    elif media_type in {CSV, NDJSON}:
+    elif media_type == CSV:
+        async with spool(upload) as file:
+            yield CsvGrid(TextFile(file, parameters.get("charset")))
+    elif media_type == NDJSON:
         async with spool(upload) as file:
             text = TextFile(file, parameters.get("charset"))
-            yield CsvGrid(text) if media_type == CSV else text
+            await check_ndjson(text)
+            yield text
     else:
         message = f"Send {NDJSON} or {CSV} as Content-Type, or {XLSX} for an .xlsx spreadsheet"
         raise UnsupportedMediaType(message, code="unsupported_media_type")

@@ -16,7 +16,6 @@ from tidings.kit.errors import Conflict, FieldFault, Forbidden, NotFound, Unavai
 from tidings.kit.http.callers import check_caller
 from tidings.kit.ids import new_id
 from tidings.users.imports.advice import advise, at_line
-from tidings.users.imports.lines import Unreadable, UnreadableImport
 from tidings.users.imports.rejected_rows import RejectedRows
 
 BATCH_ROWS = 500
@@ -116,27 +115,25 @@ async def import_rows[Row: ReadRow](
 
     Raises:
         Forbidden: before the first event.
-        UnreadableImport: before anything is stored.
+        UnreadableImport: before the first event, because readers check the whole file before its first row.
     """
     counts = ImportCounts()
     import_id = new_id()
     counted = Counter[str]()
     guesses = list[ImportFault]()
     has_reported = False
-    async for batch, end in _split_into_batches(rows, report.most_rows):
+    async for batch, beyond in _split_into_batches(rows, report.most_rows):
         if batch is None:
             has_reported = True
             yield ImportEvent(progress=counts)
             continue
-        if isinstance(end, UnreadableImport) and not counts.lines:
-            raise end
         kept = [row for row in batch if not row.faults or row.notes]
         try:
             stored = await store(kept, import_id) if kept else Stored(created=0, updated=0)
         except (Unavailable, NotFound, Forbidden, Conflict) as error:
             if isinstance(error, Forbidden) and not (has_reported or counts.lines):
                 raise
-            yield _build_abort_event(batch[0].line, advise(error.detail))
+            yield _build_abort_event(batch[0].line, error.detail)
             break
         outcomes = [stored.rejected.get(row.line, row) for row in batch]
         good = [row for row in outcomes if not row.faults]
@@ -153,8 +150,10 @@ async def import_rows[Row: ReadRow](
             yield event
         if batch:
             yield ImportEvent(progress=counts)
-        if end or not counts.lines:
-            yield _build_abort_event(end.line, end.fault) if end else _warn_of_empty_file()
+        if beyond:
+            yield _build_abort_event(beyond, f"An import can have up to {report.most_rows:,} rows")
+        elif not counts.lines:
+            yield _warn_of_empty_file()
     for event in _report_findings(report, dry_run=dry_run):
         yield event
     yield ImportEvent(
@@ -194,28 +193,25 @@ def _report_batch[Row: ReadRow](
 
 async def _split_into_batches[Row: ReadRow](
     rows: AsyncIterator[Row | None], most: int
-) -> AsyncIterator[tuple[list[Row] | None, Unreadable | None]]:
-    """Split the rows into batches. If reading has failed, the error comes with the last one."""
+) -> AsyncIterator[tuple[list[Row] | None, int | None]]:
+    """Split the rows into batches. If there are more than `most`, the last one comes with the next line."""
     batch: list[Row] = []
     read = size = 0
-    try:
-        async for row in time_sliced(rows, check_caller):
-            if row is None:
-                yield None, None
-                continue
-            if len(batch) == BATCH_ROWS or size > BATCH_BYTES:
-                yield batch, None
-                batch = []
-                size = 0
-            size += len(msgspec.json.encode(row))
-            read += 1
-            if read > most:
-                raise Unreadable(row.line, f"An import can have up to {most:,} rows")  # noqa: TRY301 - ends the reading like the others
-            batch.append(row)
-    except Unreadable as end:
-        yield batch, end
-    else:
-        yield batch, None
+    async for row in time_sliced(rows, check_caller):
+        if row is None:
+            yield None, None
+            continue
+        if len(batch) == BATCH_ROWS or size > BATCH_BYTES:
+            yield batch, None
+            batch = []
+            size = 0
+        size += len(msgspec.json.encode(row))
+        read += 1
+        if read > most:
+            yield batch, row.line
+            return
+        batch.append(row)
+    yield batch, None
 
 
 def _warn_of_empty_file() -> ImportEvent:
@@ -223,6 +219,6 @@ def _warn_of_empty_file() -> ImportEvent:
     return ImportEvent(warning=ImportFault(line=1, field="$", message=message))
 
 
-def _build_abort_event(line: int, cause: FieldFault) -> ImportEvent:
-    fault = advise(f"{cause.message}. {NOT_IMPORTED}", *cause.remedies, code=ImportProblem.ENDED_EARLY)
+def _build_abort_event(line: int, cause: str) -> ImportEvent:
+    fault = advise(f"{cause}. {NOT_IMPORTED}", code=ImportProblem.ENDED_EARLY)
     return ImportEvent(error=at_line(line, fault))

@@ -1,10 +1,10 @@
 """Spools an upload, and reads its lines in any encoding and with any line ends."""
 
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import asynccontextmanager
 from io import TextIOWrapper
 from tempfile import SpooledTemporaryFile
-from typing import IO, NamedTuple
+from typing import IO
 
 from tidings.contracts.users.imports import ImportFault, ImportProblem
 from tidings.kit.concurrency.fair_queuing import time_sliced
@@ -33,25 +33,18 @@ _WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 _GZIP = b"\x1f\x8b"
 _LONGEST_MARK = 4
 _GIVE_ENCODING = suggest(
-    "charset", "windows-1252", "give its encoding: Content-Type: text/csv; charset=windows-1252"
+    "charset", "windows-1252", "give its encoding in the Content-Type, as in charset=windows-1252"
 )
 
 
-class Unreadable(Exception):
-    """Nothing can be read from this line on. `fault` says why, and what to do."""
-
-    def __init__(self, line: int, fault: FieldFault | str) -> None:
-        self.fault = advise(fault) if isinstance(fault, str) else fault
-        super().__init__(self.fault.message)
-        self.line = line
-
-
-class UnreadableImport(Unreadable):
+class UnreadableImport(Exception):
     """The whole file is refused, so no line is stored. `faults` contains the first error and the `others`."""
 
     def __init__(self, line: int, fault: FieldFault | str, others: Sequence[ImportFault] = ()) -> None:
-        super().__init__(line, fault)
+        self.line = line
+        self.fault = advise(fault) if isinstance(fault, str) else fault
         self.faults = [at_line(line, self.fault), *others]
+        super().__init__(self.fault.message)
 
 
 class TooLargeImport(UnreadableImport):
@@ -62,17 +55,6 @@ def refuse_file(faults: Sequence[tuple[int, FieldFault]]) -> None:
     """Raise `UnreadableImport` with all these faults, each at its line, if there are any."""
     if faults:
         raise UnreadableImport(*faults[0], [at_line(*one) for one in faults[1:]])
-
-
-class Line(NamedTuple):
-    """A line with its line end. Undecodable bytes are lone surrogates. A line that is too long is cut."""
-
-    number: int
-    text: str
-
-    @property
-    def is_too_long(self) -> bool:
-        return len(self.text) > MAX_LINE
 
 
 @asynccontextmanager
@@ -96,6 +78,8 @@ async def spool(
 class TextFile:
     """The text of an upload. A byte-order mark overrides `charset`; without either, it is UTF-8.
 
+    The encoding is not guessed, because `è` in Paris has the same byte as `č` in Prague.
+
     Raises:
         UnreadableImport: the file is a workbook or an archive, or its encoding is unknown.
     """
@@ -118,46 +102,47 @@ class TextFile:
         """Read the whole text.
 
         Raises:
-            UnicodeError: UTF-16 is damaged.
+            UnreadableImport: the file has bytes that its encoding does not allow.
         """
         self._text.seek(self._start)
-        return self._text.read()
+        return self._decode(self._text.read, -1, 1)
 
-    def read_lines(self) -> Iterator[Line]:
-        """Read all lines from the beginning, numbered from 1.
+    def read_lines(self) -> Iterator[tuple[int, str]]:
+        """Read all lines with their line ends, numbered from 1. A line is cut after `MAX_LINE` + 1.
 
         Raises:
             TooLargeImport: the file has too many lines.
-            UnreadableImport: UTF-16 is damaged.
+            UnreadableImport: the file has bytes that its encoding does not allow.
         """
         self._text.seek(self._start)
         number = 1
+        while text := self._decode(self._text.readline, MAX_LINE + 1, number):
+            if number > MAX_LINES:
+                message = f"An import can have up to {MAX_LINES:,} lines, including empty ones"
+                raise TooLargeImport(number, message)
+            yield number, text
+            while len(text) > MAX_LINE and not text.endswith(("\n", "\r")):
+                text = self._decode(self._text.readline, MAX_LINE + 1, number)
+            number += 1
+
+    def _decode(self, read: Callable[[int], str], size: int, line: int) -> str:
+        """The next text, which begins in `line`."""
         try:
-            while text := self._text.readline(MAX_LINE + 1):
-                if number > MAX_LINES:
-                    message = f"An import can have up to {MAX_LINES:,} lines, including empty ones"
-                    raise TooLargeImport(number, message)
-                yield Line(number, text)
-                while len(text) > MAX_LINE and not text.endswith(("\n", "\r")):
-                    text = self._text.readline(MAX_LINE + 1)
-                number += 1
-        except UnicodeError as error:  # in UTF-16, not every invalid byte can become a surrogate
+            text = read(size)
+            text.encode()  # fails at an invalid byte, which `surrogateescape` has kept in its own line
+        except UnicodeError as error:
             message = (
-                "The file is cut off, or has bytes that its encoding does not allow. Save it as “CSV UTF-8”"
+                f"This line is not in {self._encoding.upper()}, or is cut off. Save the file in UTF-8 (in "
+                f"Excel, as “CSV UTF-8”), or {_GIVE_ENCODING}"
             )
-            raise UnreadableImport(number, message) from error
+            line += self._count_lines_before(error)
+            raise UnreadableImport(line, advise(message, _GIVE_ENCODING)) from error
+        return text
 
-    def check_encoding(self, line: Line) -> None:
-        """Raise `UnreadableImport` if a line could not be decoded.
-
-        The encoding is not guessed, because `è` in Paris has the same byte as `č` in Prague.
-        """
-        try:
-            line.text.encode()
-        except UnicodeEncodeError as error:
-            name = self._encoding.upper()
-            message = f"This line is not in {name}. Save the file as “CSV UTF-8”, or {_GIVE_ENCODING}"
-            raise UnreadableImport(line.number, advise(message, _GIVE_ENCODING)) from error
+    def _count_lines_before(self, error: UnicodeError) -> int:
+        if isinstance(error, UnicodeDecodeError):  # in UTF-16, not every invalid byte can be kept
+            return error.object[: error.start].decode(self._encoding, "replace").count("\n")
+        return error.object.count("\n", 0, error.start) if isinstance(error, UnicodeEncodeError) else 0
 
 
 def take_turns[T](items: Iterator[T]) -> AsyncIterator[T]:

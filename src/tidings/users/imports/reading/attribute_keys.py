@@ -50,7 +50,7 @@ class AttributeKeys:
         """Take note of the keys in a cell. A key that it lacks counts as empty."""
         try:
             attributes = _DECODER.decode(cell or "{}")
-        except msgspec.DecodeError, UnicodeError, RecursionError:
+        except msgspec.DecodeError, RecursionError:
             return  # the line is rejected later
         for key, value in attributes.items():
             if key not in self._watches and self._watches.admits(key):

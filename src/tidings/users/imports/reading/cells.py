@@ -2,11 +2,11 @@
 
 import csv
 import re
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple, Protocol
 
-from tidings.users.imports.lines import MAX_LINE, TOO_LONG, Line, TextFile, UnreadableImport, take_turns
+from tidings.users.imports.lines import MAX_LINE, TOO_LONG, TextFile, UnreadableImport, take_turns
 
 SEPARATORS = ",;\t|"
 MAX_ABOVE = 20
@@ -56,13 +56,12 @@ class CsvGrid:
 
     async def read_beginning(self) -> dict[str, list[Cells]]:
         separators = SEPARATORS
-        lines = list[Line]()
-        async for line in take_turns(self._file.read_lines()):
-            self._file.check_encoding(line)
-            if chosen := _SEPARATOR_LINE.fullmatch(line.text):
+        lines = dict[int, str]()
+        async for number, text in take_turns(self._file.read_lines()):
+            if chosen := _SEPARATOR_LINE.fullmatch(text):
                 separators = chosen[1]
-            elif line.text.strip(_UNSEEN + SEPARATORS):
-                lines.append(line)
+            elif text.strip(_UNSEEN + SEPARATORS):
+                lines[number] = text
             if len(lines) > MAX_ABOVE:
                 break
         return {one: _split_loosely(lines, one) for one in separators}
@@ -73,27 +72,26 @@ class CsvGrid:
                 yield row
 
     def _parse_rows(self, separator: str, first_line: int) -> Iterator[Cells]:
-        taken = list[int]()  # the numbers of the lines of the row that is being read
+        line = 1  # the first of the row that is being read
         size = 0
 
         def read_texts() -> Iterator[str]:
             nonlocal size
-            for line in self._file.read_lines():
-                self._file.check_encoding(line)
-                taken.append(line.number)
-                size += len(line.text)
+            for number, text in self._file.read_lines():
+                size += len(text)
                 if size > MAX_LINE:
-                    raise UnreadableImport(taken[0], TOO_LONG if line.is_too_long else _BROKEN_QUOTES)
+                    raise UnreadableImport(line, TOO_LONG if len(text) > MAX_LINE else _BROKEN_QUOTES)
                 # A title above the header need not be valid CSV.
-                yield line.text if line.number >= first_line else ""
+                yield text if number >= first_line else ""
 
+        reader = csv.reader(read_texts(), delimiter=separator, skipinitialspace=True, strict=True)
         try:
-            for cells in csv.reader(read_texts(), delimiter=separator, skipinitialspace=True, strict=True):
-                yield Cells(taken[0], list(map(tidy, cells)), cells if len(taken) > 1 else ())
-                taken.clear()
+            for cells in reader:
+                yield Cells(line, list(map(tidy, cells)), cells if reader.line_num > line else ())
+                line = reader.line_num + 1
                 size = 0
         except csv.Error as error:
-            raise UnreadableImport(taken[0], _BROKEN_QUOTES) from error
+            raise UnreadableImport(line, _BROKEN_QUOTES) from error
 
 
 class ListedGrid:
@@ -140,13 +138,14 @@ def tidy(cell: str) -> str:
     return text[2:-1].strip(_UNSEEN) if text.startswith('="') and text.endswith('"') else text
 
 
-def _split_loosely(lines: Sequence[Line], separator: str) -> list[Cells]:
+def _split_loosely(lines: Mapping[int, str], separator: str) -> list[Cells]:
     """The rows in some lines, although the separator may be wrong, and the last row may be cut off."""
-    reader = csv.reader((line.text for line in lines), delimiter=separator, skipinitialspace=True)
+    reader = csv.reader(lines.values(), delimiter=separator, skipinitialspace=True)
+    numbers = list(lines)
     rows = []
     first = 0
     with suppress(csv.Error):
         for cells in reader:
-            rows.append(Cells(lines[first].number, list(map(tidy, cells))))
+            rows.append(Cells(numbers[first], list(map(tidy, cells))))
             first = reader.line_num
     return [row for row in rows if any(row.cells)]

@@ -14,7 +14,7 @@ MAX_JSON_BYTES = 8 * 1024 * 1024
 """Lower than for other formats, because a list is parsed at once, and other requests wait meanwhile."""
 MAX_KEYS = 100
 
-_SPACE = re.compile(r"\s*")
+_NOT_SPACE = re.compile(r"\S")
 _DECODER = json.JSONDecoder()
 
 
@@ -58,18 +58,15 @@ def cell_of(value: object) -> str:
 
 def _parse_values(file: TextFile) -> Iterator[object]:
     """The JSON values that follow one another in a file. Usually there is only one."""
+    text = replace_lone_surrogates(file.read().encode()).decode().rstrip()
+    place = 0
     try:
-        text = replace_lone_surrogates(file.read().encode()).decode().strip()
-        place = 0
-        while place < len(text):
-            value, end = _DECODER.raw_decode(text, place)
+        while start := _NOT_SPACE.search(text, place):
+            value, place = _DECODER.raw_decode(text, start.start())
             yield value
-            place = space.end() if (space := _SPACE.match(text, end)) else end
     except json.JSONDecodeError as error:
         message = f"This is not valid JSON, or the file is cut off. The fault is at character {error.colno}"
         raise UnreadableImport(error.lineno, message) from error
-    except UnicodeError as error:
-        raise UnreadableImport(1, "The file is not in UTF-8, which JSON needs") from error
     except (ValueError, RecursionError) as error:
         raise UnreadableImport(
             1, "The JSON is nested too deeply, or has a number that is too long"

@@ -70,11 +70,7 @@ class LeaverReader:
         self._groups: set[str] = set()
 
     def read_ndjson(self, file: TextFile) -> AsyncIterator[Row]:
-        """Read a person from each line. The keys are read like columns.
-
-        Raises:
-            UnreadableImport: the file does not begin with a JSON object.
-        """
+        """Read a person from each line. The keys are read like columns."""
         return read_objects(file, row_of=self._of_object, refuse=at_fault)
 
     async def read_table(self, grid: Grid) -> AsyncIterator[Row | None]:

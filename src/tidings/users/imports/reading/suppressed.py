@@ -67,9 +67,6 @@ def read_ndjson(
     """Read an entry from each line, in the format of `POST /suppressions`. `reason` is the default.
 
     A line with a provider's name for the address, such as `EmailAddress`, is read like a row of a table.
-
-    Raises:
-        UnreadableImport: the file does not begin with a JSON object.
     """
     return read_objects(file, row_of=partial(_of_object, phones=phones, reason=reason), refuse=_at_fault)
 

@@ -10,7 +10,14 @@ from tidings.kit.formats.spreadsheets import unescape_cell
 from tidings.kit.formats.surrogates import replace_lone_surrogates
 from tidings.kit.http.patterns import in_words
 from tidings.users.imports.batches import ReadRow
-from tidings.users.imports.lines import TOO_LONG, UNCALCULATED, TextFile, UnreadableImport, take_turns
+from tidings.users.imports.lines import (
+    MAX_LINE,
+    TOO_LONG,
+    UNCALCULATED,
+    TextFile,
+    UnreadableImport,
+    take_turns,
+)
 from tidings.users.imports.reading.cells import Cells, Grid
 from tidings.users.imports.reading.columns import ColumnNames, read_below
 from tidings.users.imports.reading.consent import Answer, read_answer
@@ -34,29 +41,34 @@ _MARKED_NUMBER = re.compile(r"'(?![0-9]{2}\Z)[-+(]?[0-9][-0-9 ()./]*")
 """A number with the apostrophe that marks it as text, as in Shopify's postcodes. `'68` is a year."""
 
 
+async def check_ndjson(file: TextFile) -> None:
+    """Read all lines once, so that a file which cannot be read is refused before its first line is stored.
+
+    Raises:
+        UnreadableImport: the file does not begin with JSON, has a wrong encoding, or has too many lines.
+    """
+    begun = False
+    async for line, text in take_turns(file.read_lines()):
+        if not begun and text.strip():
+            _refuse_other_text(line, text.strip())
+            begun = True
+
+
 async def read_objects[Row: ReadRow](
     file: TextFile, *, row_of: Callable[[int, object], Row], refuse: Refuse[Row]
 ) -> AsyncIterator[Row]:
-    """Read a JSON object from each line. Empty lines are skipped.
-
-    Raises:
-        UnreadableImport: the file does not begin with a JSON object.
-    """
-    begun = False
-    async for line in take_turns(file.read_lines()):
-        if line.is_too_long:
-            yield refuse(line.number, [FieldFault(field="$", message=f"{TOO_LONG}. {_NOT_STORED}")])
+    """Read a JSON object from each line, after `check_ndjson`. Empty lines are skipped."""
+    async for line, text in take_turns(file.read_lines()):
+        if len(text) > MAX_LINE:
+            yield refuse(line, [FieldFault(field="$", message=f"{TOO_LONG}. {_NOT_STORED}")])
             continue
-        if not line.text.strip():
+        if not text.strip():
             continue
-        if not begun:
-            _refuse_other_text(line.number, line.text.strip())
-            begun = True
         try:
-            yield row_of(line.number, msgspec.json.decode(replace_lone_surrogates(line.text.encode())))
-        except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
+            yield row_of(line, msgspec.json.decode(replace_lone_surrogates(text.encode())))
+        except (msgspec.DecodeError, RecursionError) as error:
             why = shape_fault(error)
-            yield refuse(line.number, [FieldFault(field=why.field, message=f"{why.message}. {_NOT_STORED}")])
+            yield refuse(line, [FieldFault(field=why.field, message=f"{why.message}. {_NOT_STORED}")])
 
 
 async def read_table[Row: ReadRow](
@@ -90,7 +102,7 @@ def _parse_row[Row: ReadRow](row: Cells, header: ColumnNames, row_of: RowOf[Row]
         return refuse(row.line, faults)
     try:
         return row_of(row.line, _list_filled_cells(row, header))
-    except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
+    except (msgspec.DecodeError, RecursionError) as error:
         return refuse(row.line, [shape_fault(error)])
 
 
@@ -164,7 +176,7 @@ def _refuse_other_text(line: int, text: str) -> None:
     if not text.startswith("{"):
         try:
             msgspec.json.decode(text)
-        except (msgspec.DecodeError, UnicodeError) as error:
+        except msgspec.DecodeError as error:
             message = (
                 "This is not JSON. Each line must be an object, {…}. For a CSV file, send "
                 "Content-Type: text/csv"
@@ -174,8 +186,6 @@ def _refuse_other_text(line: int, text: str) -> None:
 
 def shape_fault(error: Exception) -> FieldFault:
     """The error of a line that msgspec rejects."""
-    if isinstance(error, UnicodeError):
-        return FieldFault(field="$", message="This line is not in UTF-8, which JSON needs")
     # msgspec's own words end in the path: "Expected `str`, got `int` - at `$.name`".
     message, _, path = in_words(str(error)).partition(" - at `")
     return FieldFault(field=path.removesuffix("`") or "$", message=message or "It is nested too deeply")

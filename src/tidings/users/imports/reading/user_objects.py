@@ -37,8 +37,7 @@ async def read_ndjson(file: TextFile, options: Options, report: Report) -> Async
     """Read a user from each line, in the format of `POST /users`.
 
     Raises:
-        UnreadableImport: before the first row, if the file does not begin with a JSON object, or one of its
-            other keys is in doubt.
+        UnreadableImport: before the first row, if one of the other keys is in doubt.
     """
     if options.others in _KEEPS_OTHERS:
         await _check_keys(file, options.subject, report)
