@@ -22,6 +22,7 @@ from support.programs import require_program
 from support.stack import Stack
 from support.timeouts import TIMEOUT
 from tidings.cli.app import app
+from tidings.client import sdk
 from tidings.kit.ids import now
 from typescript.package import install
 
@@ -126,15 +127,12 @@ def test_python_guide(started: Stack) -> None:
     assert [one.text for one in page if one.info == "text" and not shows(one.text, printed)] == [], printed
 
 
-def test_python_reference(started: Stack) -> None:
-    """The programs of docs/reference/python-whole-api.md print the output that the page shows."""
-    # The first block is a program, and the others belong at the end of its `async with`.
-    page = blocks(DOCS / "reference" / "python-whole-api.md")
-    first, *others = (block.text for block in page if block.info == "python")
-    opening, _, closing = first.rpartition("\n\n\n")
-    inside = textwrap.indent("\n".join(others), " " * 8)
-    printed = _python(f"{opening}\n{inside}\n{closing}", started.home.parent)
-    assert [one.text for one in page if one.info == "text" and not shows(one.text, printed)] == [], printed
+def test_sdk_example(started: Stack) -> None:
+    """The program in the docstring of `tidings.client.sdk` sends an email, and prints its steps."""
+    program = "\n".join(line for line in str(sdk.__doc__).splitlines() if line.startswith(" "))
+    printed = _python(textwrap.dedent(program), started.home.parent)
+    assert shows("sent 250 2.0.0 Ok: queued as …", printed), printed
+    assert shows("accepted None\nqueued None\nsent …", printed), printed
 
 
 async def waiting_work(stack: Stack) -> str:

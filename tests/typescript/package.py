@@ -9,14 +9,13 @@ from docs.markdown import ROOT, Block, blocks
 from support.npm import NODE
 
 PACKAGE = ROOT / "clients" / "typescript"
-PAGES = (ROOT / "docs" / "typescript.md", ROOT / "docs" / "reference" / "typescript.md")
 DENO = Path(sys.executable).with_name("deno")
 TSC = (NODE, PACKAGE / "node_modules" / "typescript" / "bin" / "tsc")
 
 
 def page_blocks() -> list[Block]:
-    """The blocks of the guide, and then those of the reference."""
-    return [block for page in PAGES for block in blocks(page)]
+    """The blocks of the guide."""
+    return blocks(ROOT / "docs" / "typescript.md")
 
 
 def build() -> None:
@@ -34,7 +33,7 @@ def install(folder: Path) -> None:
 
 
 def write_project(folder: Path) -> Path:
-    """Write a project that uses the package. Returns its program, which has all examples of the pages."""
+    """Write a project that uses the package. Returns its program, which has all examples of the guide."""
     install(folder)
     program = folder / "page.mts"
     program.write_text("\n".join(block.text for block in page_blocks() if block.info == "ts"), "utf-8")

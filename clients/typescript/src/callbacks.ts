@@ -48,6 +48,7 @@ export interface RawCallback {
 
 /**
  * The event in a callback. The endpoint's `secret` is TIDINGS_CALLBACK_SECRET unless given.
+ * In Express, give the request of a route with `express.raw()` for all types.
  *
  * @throws {Refused} `invalid_signature`: it is not from Tidings, or too old. Respond with 401.
  */

@@ -109,6 +109,7 @@ const ARGUMENTS: Record<keyof Tidings, string> = {
  * An installation of Tidings. One client is enough for a whole program. Use it only on a server.
  *
  * While the gateway is not responding, each call is retried for up to `patience` seconds, and takes effect once.
+ * Once an outage has lasted longer, each call makes only one attempt.
  * A call fails with `Refused` or `Unavailable`. Probable mistakes that do not stop a call go to `console.warn`.
  */
 export class Tidings {
@@ -133,6 +134,10 @@ export class Tidings {
    * `request_id` for 24 hours.
    *
    * Send password resets and codes with `priority: "critical"`. Your own content needs a `category`: see `Message`.
+   * Without a `channel`, the template decides. For your own content, and with `also` or `fallback`, it is `email`.
+   *
+   * A recipient whose `external_id` has no value is a guest, and is found by address. On `inbox`, `chat` and `push`,
+   * that can reach another user with the same address.
    *
    * For a reminder, give `send_at`, `expires_at`, and a `replace_key` in place of `request_id`. To move it, send it
    * again with that key for the same recipient; otherwise cancel by the key first.
@@ -151,6 +156,9 @@ export class Tidings {
   /**
    * Send up to 1,000 notifications. Rejected ones are logged, and their entries in `items` have a `problem`.
    * With `all_or_nothing`, up to 100 are accepted together, and a rejected one throws.
+   *
+   * A large batch can take longer than `patience`, and may then be sent despite `Unavailable`. So give each
+   * notification a `request_id`, set `patience` to 60, and repeat the call after that error.
    */
   async sendMany(
     notifications: Iterable<BatchItem>,
@@ -173,7 +181,7 @@ export class Tidings {
     return this.#ask("GET /v1/notifications", { query: filters });
   }
 
-  /** A notification once it is `settled`, or as it is after `seconds`. */
+  /** A notification once it is `settled`, or as it is after `seconds`. Needs the scope `notifications:read`. */
   async wait(id: string, { seconds = 60, signal }: { seconds?: number } & Abortable = {}): Promise<Notification> {
     const until = now() + seconds;
     for (let poll = 0;; poll++) {
@@ -253,6 +261,7 @@ export class Tidings {
 
   /**
    * Create or change the account with your own id. Details that you leave out do not change.
+   * Never give the `id` in Tidings here, because it would name a new user.
    * Once the owner has confirmed an address, give it with `confirmed: true`. The address then names this account,
    * which gets the history, the lists and the opt-outs of the guest there.
    *
@@ -486,7 +495,10 @@ export class Tidings {
     return await this.#ask("PUT /v1/callback-endpoints/named/{name}", { path: { name }, body }, ONCE);
   }
 
-  /** Call any operation of the API. A write gets an `Idempotency-Key`, unless it has its own key or is too large. */
+  /**
+   * Call any operation of the API. A write gets an `Idempotency-Key`, unless it has its own key or is too large.
+   * An import takes bytes, a text or a `Blob` as its `body`. Imports and event streams return the `Response`.
+   */
   async call<O extends Operation>(
     operation: O,
     ...[input]: object extends Input<O> ? [input?: Input<O>] : [input: Input<O>]

@@ -1,4 +1,4 @@
-"""Typed clients of our own services; `Tidings` is the public SDK (docs/reference/python-whole-api.md)."""
+"""Typed clients of our own services; `Tidings` is the public SDK, with an example in `sdk.py`."""
 
 from importlib import import_module
 from typing import TYPE_CHECKING

@@ -1,4 +1,35 @@
-"""The public SDK: the whole API of an installation behind one object."""
+"""The public SDK: the whole API of an installation behind one object.
+
+With `make up` running in the same folder, this program sends an email and follows it:
+
+    import asyncio
+    import json
+    from pathlib import Path
+
+    from tidings.client import Tidings
+    from tidings.contracts.codes import Channel
+    from tidings.contracts.notifications import NewNotification
+
+    ready = json.loads(Path(".tidings/ready.json").read_text())
+    welcome = NewNotification(
+        channel=Channel.EMAIL,
+        user_id=ready["user_id"],
+        template_id="welcome",
+        variables={"name": "Ada", "link": "https://example.com/start"},
+    )
+
+    async def main() -> None:
+        async with Tidings(ready["services"]["gateway"]["url"], ready["api_key"]) as tidings:
+            accepted = await tidings.notifications.send(welcome)
+            settled = await tidings.notifications.wait(accepted.id, seconds=30)
+            print(settled.status, settled.timeline[-1].detail)
+            async for step in tidings.notifications.events(accepted.id):
+                print(step.status, step.provider)
+
+    asyncio.run(main())
+
+Each `find` iterates over all pages. For a single page, use `await tidings.users.find().page(limit=50)`.
+"""
 
 from contextlib import AsyncExitStack
 from typing import Self

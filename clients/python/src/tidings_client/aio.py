@@ -79,11 +79,14 @@ _log = logging.getLogger("tidings_client")
 
 
 class AsyncTidings:
-    """An installation of Tidings. One client serves a whole program: share it as you like.
+    """An installation of Tidings. Threads, event loops and forked processes can share one client.
 
-    `url`, `api_key` and `patience` are those of TIDINGS_URL, TIDINGS_API_KEY and TIDINGS_PATIENCE unless
-    given. While the gateway does not answer, every call is repeated for up to `patience` seconds (20 by
-    default), and what it does is done once. Each raises `Refused` or `Unavailable`, and nothing else.
+    Without arguments, it reads TIDINGS_URL, TIDINGS_API_KEY (or TIDINGS_API_KEY_FILE) and TIDINGS_PATIENCE.
+    While the gateway is not responding, each call is retried for up to `patience` seconds (20 by default),
+    and takes effect once. Once an outage has lasted longer, each call makes only one attempt. A call raises
+    `Refused` or `Unavailable`, and nothing else.
+
+    Results have only the common fields of the API. To get all fields, use `call`.
 
     Probable mistakes that do not stop a call are logged as warnings, with the logger `tidings_client`.
     """
@@ -128,7 +131,11 @@ class AsyncTidings:
         it, send it again with that key for the same recipient; otherwise cancel by the key first. A call
         after a cancel or a newer request counts as new, unless its `written_at` is earlier.
 
-        Your own content needs a `category`: see `ContentOptions`.
+        Without a `channel`, the template decides. For your own content, and with `also` or `fallback`, the
+        default is `email`. Your own content needs a `category`: see `ContentOptions`.
+
+        A recipient whose `external_id` is None is a guest, and is found by address. On `inbox`, `chat` and
+        `push`, that can reach another user with the same address.
         """
         return await self._send_notification(
             {"to": to, "template": template, "variables": variables, **options}
@@ -174,6 +181,9 @@ class AsyncTidings:
         for `category` and `confidential`.
 
         With `all_or_nothing`, up to 100 are accepted together. One rejected notification raises its error.
+
+        A large batch can take longer than `patience`, and may then be sent despite `Unavailable`. So give
+        each notification a `request_id`, set `patience` to 60, and repeat the call after that error.
         """
         batch = BatchRequest(notifications, defaults, all_or_nothing=all_or_nothing)
         result = batch.result(await self._send_batch(batch))
@@ -191,7 +201,7 @@ class AsyncTidings:
         )
 
     async def wait(self, notification_id: UUID | str, *, seconds: float = 60.0) -> Notification:
-        """A notification once it is `settled`, or as it is after so many seconds."""
+        """A notification once it is `settled`, or as it is after `seconds`. Needs `notifications:read`."""
         until = monotonic() + seconds
         for pause in chain(LOOKS, repeat(2.0)):
             found = await self.read(notification_id)
@@ -389,6 +399,8 @@ class AsyncTidings:
 
     async def identify(self, external_id: UserName, **changes: Unpack[UserChanges]) -> IdentifiedUser:
         """Create or change the account with your own id. Details that you leave out do not change.
+
+        Never give the `id` in Tidings as `external_id`, because it would name a new user.
 
         Once the owner has confirmed an address, give it with `confirmed=True`. The address then names this
         account, which gets the history, the lists and the opt-outs of the guest there.
@@ -603,7 +615,10 @@ class AsyncTidings:
     async def put_callback_endpoint(
         self, name: str, url: str, *, events: Sequence[str] = ("*",), secret: str | None = None
     ) -> CallbackEndpoint:
-        """Have events posted to `url`. However many processes say so at their start, there is one.
+        """Add or update the endpoint with this name, which gets events at `url`.
+
+        Each process can call this at its start. Catch `Unavailable` there, so that your application also
+        starts while Tidings is down.
 
         The `secret` that signs them is TIDINGS_CALLBACK_SECRET unless given, as for `verify_callback`.
         """
@@ -621,7 +636,7 @@ class AsyncTidings:
         body: object = None,
         headers: Mapping[str, str] | None = None,
     ) -> Any:  # noqa: ANN401 - any JSON
-        """Call any operation of the API, such as `"GET /v1/users/{user_id}/tokens"`, and return its JSON.
+        """Call any operation of the API, such as `"GET /v1/users/{user_id}"`, and return its JSON.
 
         A write gets an `Idempotency-Key`, unless it has its own key or is too large. An import takes the
         bytes or the text of a file as its `body`, and returns a list with the lines of the response.
@@ -632,7 +647,7 @@ class AsyncTidings:
         )
 
     async def close(self) -> None:
-        """Close the kept connections. The client can still be used, and opens new ones."""
+        """Close the connections, as you must before an event loop ends. A later call opens new ones."""
         await self._connections.close()
 
     async def __aenter__(self) -> Self:

@@ -63,7 +63,15 @@ class _Typed(msgspec.Struct):
 
 
 class FakeTidings:
-    """A gateway in memory. It accepts unknown users, and checks templates only if it has their folder."""
+    """A gateway in memory. It accepts unknown users, and checks templates only if it has their folder.
+
+    It rejects malformed requests as the gateway does, and imitates idempotency, `replace_key`, and the
+    storing, merging and erasing of users. `read` and `wait` report `sent`.
+
+    It does not check the values of variables, or whether a category exists. It applies no opt-outs or mutes,
+    and has no followers, members or inboxes: check such requests in `calls`. A call that it does not imitate,
+    such as `choices`, fails with `not_faked` until you set its response with `respond`.
+    """
 
     def __init__(self, *, templates: str | PathLike[str] | None = None) -> None:
         self.sent: list[dict[str, Any]] = []

@@ -1,4 +1,4 @@
-"""Django's email backends, for `MAILERS` or `EMAIL_BACKEND` (docs/reference/django.md)."""
+"""Django's email backends, for `MAILERS` or `EMAIL_BACKEND` (docs/django.md)."""
 
 from tidings_client.django.backend import EmailBackend
 from tidings_client.django.outbox import OutboxEmailBackend

@@ -25,7 +25,14 @@ _log = logging.getLogger("tidings_client")
 
 
 class TidingsBackend(BaseEmailBackend):
-    """A backend with the `OPTIONS` of its mailer: the arguments of `Tidings`, and options for all emails."""
+    """A backend with the `OPTIONS` of its mailer: the arguments of `Tidings`, and options for all emails.
+
+    The options are those of `send`, and `separate_emails`. The option `email` of a message replaces that of
+    its mailer whole. Its `cc` and `bcc` get a copy of each recipient's email, so for a single copy, use the
+    message's own `bcc`. The headers `X-Tidings-…` and `Idempotency-Key` work as over SMTP (docs/smtp.md).
+
+    With a `request_id`, a retry must have the same `To` and `Cc`. A search by it finds the first recipient.
+    """
 
     def __init__(
         self,

@@ -41,6 +41,10 @@ class OutboxEmailBackend(TidingsBackend):
     """Emails leave if and only if the transaction that sends them is committed.
 
     They are handed to Tidings right after the commit; `manage.py send_waiting_emails` sends what is left.
+    An accepted email's row is deleted. A rejected one stays, with the reason in `problem`.
+
+    A waiting email is sent with the URL and the API key of its mailer. So rename a mailer only when none of
+    its emails wait.
     """
 
     def send_messages(self, email_messages: Sequence[mail.EmailMessage]) -> int:

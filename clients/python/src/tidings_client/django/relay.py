@@ -18,7 +18,16 @@ from tidings_client.values import without_nul
 
 
 class RelayEmailBackend(TidingsBackend):
-    """Emails are sent if and only if their transaction commits. The application never calls Tidings."""
+    """Emails are sent if and only if their transaction commits. The application never calls Tidings.
+
+    It needs PostgreSQL and the table of `tidings outbox sql`, which the setting `TIDINGS_OUTBOX_TABLE` can
+    name. Because it cannot ask the gateway, it differs from the other backends:
+
+    - `from_email` only gets the replies. Select a sender with the option `sender`.
+    - Password resets are `security` only with that option, and otherwise `transactional` and confidential.
+    - A `request_id` is rejected, so use a `dedupe_key`. The header `Idempotency-Key` becomes one.
+    - `erase` cannot wait for an email, which has no id yet. Send a last email with `tidings.send`.
+    """
 
     def send_messages(self, email_messages: Sequence[EmailMessage]) -> int:
         """Insert a row for each recipient, in the current transaction. Count the messages that can arrive."""

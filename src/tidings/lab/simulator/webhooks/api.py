@@ -80,7 +80,16 @@ async def show_receivers(sender: NamedDependency[WebhookSender]) -> ReceiverList
 async def replace_receivers(
     data: JSONBody[list[Target]], sender: NamedDependency[WebhookSender]
 ) -> ReceiverList:
-    """Replace all receivers, with at most one for each provider. The others get no more events."""
+    """Replace all receivers, with at most one for each provider. The others get no more events.
+
+    An email is reported as delivered, unless its address begins with `bounced`, `soft-bounced`,
+    `late-bounced`, `deferred`, `complained`, `unsubscribed`, `auto-replied`, `dropped-bounce` or
+    `dropped-complaint`. Like the real ones, not every provider reports every event.
+
+    A receiver needs the same secret as the provider in the providers file. For SendGrid, copy `sendgrid`
+    from `GET /api/webhooks/keys` to `webhook_public_key` there. For SES, use the same `topic_arn` in both,
+    set `certificate_url_prefix` to the simulator's address, and add the receiver while Tidings is running.
+    """
     named = [provider_of(target) for target in data]
     for index, provider in enumerate(named):
         if provider in named[:index]:

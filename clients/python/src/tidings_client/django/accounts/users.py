@@ -49,6 +49,9 @@ def delete_account(user: Model, *, after: LastNotification | None = None) -> Era
     To say goodbye first, give the result of `send_mail` or of `tidings.send` as `after`. If you have
     merged the account into another one, nothing is erased, because the data now belongs to that account.
 
+    A rollback does not undo the erasure. An unverified address may be a stranger's, so its guest stays. To
+    remove an abandoned sign-up, call `tidings.erase(user.pk, addresses=[])` and `user.delete()` instead.
+
     Raises:
         TidingsError: Tidings has not confirmed the erasure. The user is not deleted, and can try again.
     """
