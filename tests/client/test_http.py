@@ -57,7 +57,7 @@ async def test_large_body_is_sent(http: ServiceHttp, remote: Remote) -> None:
 
 
 async def test_null_fields_are_left_out(http: ServiceHttp, remote: Remote) -> None:
-    """Null fields are left out, as earlier releases reject unknown ones. Null stays if it has a meaning."""
+    """Null fields are left out, as a server of 1.4 rejects unknown ones. Null stays if it has a meaning."""
     notification = NewNotification(channel=Channel.EMAIL, user_id="u", variables={"note": None})
     await http.call("POST", "/things", body=NewBatch(notifications=[notification]))
     await http.call("PATCH", "/things", body=UserPatch(name=None))

@@ -263,7 +263,7 @@ CALLS: dict[str, Call] = {
 FOR_PROBES_AND_BROWSERS = ("/health", "/schema")
 FOR_WORKERS = {"/v1/suppressions/check", "/v1/suppressions/success"}
 DRY_RUN = "/dry-run"
-"""The client sends `dry_run` instead, which older gateways also understand during an upgrade."""
+"""The client sends `dry_run` instead."""
 WITH_AN_EMAIL_SERVICE = "POST /v1/templates/{}/test"
 """Only exists if the template service can send emails, which it cannot do here."""
 

@@ -66,7 +66,7 @@ class RecipientLink(msgspec.Struct, frozen=True):
     """The user of a link, and the category to unsubscribe from. Without a category, it is the whole channel.
 
     `sender` is the id of the sender of the message, and `address` is the email address or phone number that
-    got it. Links of builds before 1.0 may have neither, and their channel is email. `topic` is the topic or
+    got it. A link in an old email may have neither, and its channel is then email. `topic` is the topic or
     prefix that the page offers to mute. Only links in emails have a `notification_id`. With `address_only`,
     the link acts for the address, and must neither open nor change the user's preferences.
     """

@@ -84,9 +84,9 @@ class _Joined(Cell):
 
 
 class _Concatenated(Cell):
-    """The result of `+` for two numeric strings in a template version that was published before release 1.0.
+    """The result of `+` for two numeric strings in a stored template version with `joins_texts`.
 
-    Such templates joined strings, and must keep their output, so `"20" + "5"` is the text "205". It only
+    Such versions join strings, and must keep their output, so `"20" + "5"` is the text "205". It only
     counts as the sum, 25, where text cannot be used, such as in arithmetic with a number.
     """
 
@@ -232,7 +232,7 @@ def _add_variables(left: object, right: object, location: str, *, carriers: bool
 
 
 def _add_variables_before_1_0(left: object, right: object, location: str, *, carriers: bool) -> object:
-    """The result of `+` for two variables in a template version from before 1.0, which joins strings."""
+    """The result of `+` for two variables in a stored template version with `joins_texts`."""
     first, second = (exact_number(one) if isinstance(one, str | Cell) else None for one in (left, right))
     if first is None or second is None or type(left) is type(right) is Cell:
         return _apply_operator(left, right, "+", location)

@@ -73,7 +73,7 @@ class CoercionNeeds(NamedTuple):
 
     `zeros`: the variables contain strings such as `"0.00"`, which must count as false. `cells`: they contain
     imported spreadsheet cells. `marks`: their nulls are replaced by objects that detect being printed.
-    `joins`: the template version is from before 1.0, so its `+` concatenates strings.
+    `joins`: the stored template version has `joins_texts`, so its `+` concatenates strings.
     `missing`: the template reads a field that the variables lack, which conditions must tolerate.
     `parents`: it also reads a field of such a missing value, which must count as missing too.
     """

@@ -48,6 +48,6 @@ def proofs_of(phone: str, *, exactly: bool) -> Iterator[tuple[str, str]]:
         return
     digits = "".join(filter(str.isdigit, phone))[-_MAX_DIGITS:]
     yield ENDING_PROOF, digits[ENDING]
-    # Addresses of builds before 1.0 only prove the whole number. A trunk prefix has up to two digits.
+    # An address that a gateway has kept may prove only the whole number. A trunk prefix has up to two digits.
     for code in () if phone.startswith("+") else supported_calling_codes():
         yield from ((PHONE_PROOF, f"+{code}{digits[trunk:]}") for trunk in range(3))
