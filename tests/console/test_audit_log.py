@@ -9,9 +9,8 @@ import pytest
 from playwright.async_api import expect
 
 from console.conftest import open_context, start_session
-from docs.markdown import ROOT, table_rows
 from tidings.client.sdk import Tidings
-from tidings.console.audit.words import ACTIONS, line_of
+from tidings.console.audit.words import line_of
 from tidings.contracts.keys import NewApiKey
 from tidings.contracts.scopes import Role
 from tidings.contracts.secrets import HIDDEN
@@ -46,15 +45,6 @@ async def test_audit_log_shows_who_changed_a_person(page, stack, check):
     made = page.get_by_role("row").filter(has_text=grace)
     await made.get_by_text("role: developer").wait_for()
     assert "action=api_key.created" in page.url
-
-
-def test_every_audit_action_has_a_sentence():
-    """Every entry can be shown as a sentence."""
-    documented = table_rows(ROOT / "docs" / "reference/audit-log.md")
-    of_earlier_releases = {"user.replaced"}
-    assert {
-        name for names in documented for name in names if "." in name
-    } | of_earlier_releases == ACTIONS.keys()
 
 
 def test_replay_has_a_link():

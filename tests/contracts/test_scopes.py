@@ -8,7 +8,7 @@ from docs.markdown import ROOT, table_rows
 from tidings.contracts.scopes import RECIPIENT_SCOPE, ROLE_SCOPES, Role, Scope
 
 SOURCE = Path(tidings.__file__).parent
-KEYS = ROOT / "docs" / "reference/api-keys.md"
+KEYS = ROOT / "docs" / "access.md"
 SERVICE_SCOPES = frozenset(
     {
         "api-keys:check",
@@ -38,7 +38,7 @@ def test_all_used_scopes_exist() -> None:
 
 
 def test_the_documents_list_scopes_and_roles() -> None:
-    """docs/reference/api-keys.md lists every scope, with its roles."""
+    """docs/access.md lists every scope, with its roles."""
     documented = {
         name: set(Role) if cells[-1].strip() == "all" else set(re.findall(r"`(\w+)`", cells[-1]))
         for (name, *_), cells in table_rows(KEYS).items()

@@ -44,7 +44,7 @@ curl "$TIDINGS_URL/v1/notifications?limit=1" -H "Authorization: Bearer $TIDINGS_
 
 ## What all routes share
 
-- Send an [API key or an access token](../../administration.md) with the route's scope, unless the route
+- Send an [API key or an access token](../../access.md) with the route's scope, unless the route
   names another credential.
 - With the header [`Idempotency-Key`](../../sending.md#idempotency), a request is safe to send again.
 - Bodies are JSON, unless the route names another format. Many optional fields can also be `null`.

@@ -4,6 +4,7 @@ import asyncio
 
 from docs import (
     asyncapi_page,
+    audit_actions_page,
     commands_page,
     openapi_page,
     plugins_page,
@@ -24,6 +25,7 @@ if __name__ == "__main__":
     providers_page.PAGE.write_text(providers_page.providers_page(), "utf-8")
     warnings_page.PAGE.write_text(warnings_page.warnings_page(), "utf-8")
     plugins_page.PAGE.write_text(plugins_page.plugins_page(), "utf-8")
+    audit_actions_page.PAGE.write_text(audit_actions_page.audit_actions_page(), "utf-8")
     commands_page.PAGE.write_text(commands_page.commands_page(), "utf-8")
     for page, text in (api_pages() | client_readmes() | versioned_files()).items():
         page.write_text(text, "utf-8")

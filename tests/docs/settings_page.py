@@ -74,9 +74,9 @@ Below, **required** applies only to `tidings run`. Times are in seconds.
   example, set `TIDINGS_CACHE_URL` for all services, and `TIDINGS_USERS_CACHE_URL` for one with another Redis.
   Services can share a database role, but not a port.
 - **Files.** A setting that no variable gives is read from the file of its name in the
-  [secrets folder](secrets.md#the-secrets-folder). For a file elsewhere, add `_FILE` to the variable:
+  [secrets folder](../access.md#the-secrets-folder). For a file elsewhere, add `_FILE` to the variable:
   `TIDINGS_SERVICE_SECRET_FILE=/run/secrets/service_secret`. A file's text can also be
-  [a variable](secrets.md#files-as-variables).
+  [a variable](../access.md#files-as-variables).
 - **Errors.** If a variable is missing or malformed, the service names it, with an example, and exits with
   code 2 before it starts anything.
 - **Spaces and quotes** around a value are removed, because `docker --env-file` keeps them. Secrets and
@@ -90,7 +90,7 @@ Below, **required** applies only to `tidings run`. Times are in seconds.
 
 | Variable | Meaning | Value | Default |
 |---|---|---|---|
-| `TIDINGS_SECRETS_FOLDER` | the [secrets folder](secrets.md#the-secrets-folder) | text | none |
+| `TIDINGS_SECRETS_FOLDER` | the [secrets folder](../access.md#the-secrets-folder) | text | none |
 | `TIDINGS_OPTIONAL_SERVICES` | [which ones run](optional-services.md) | names, separated by commas | \
 `inbox` with `tidings serve`, otherwise none |
 | `TIDINGS_SERVICES_HOST` | the services' [host](optional-services.md#addresses) | text | `127.0.0.1` |

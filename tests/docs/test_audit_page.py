@@ -1,22 +1,30 @@
-"""docs/reference/audit-log.md lists every action in the audit log."""
+"""docs/reference/audit-actions.md lists every action in the audit log."""
 
 import re
 
 import tidings
-from docs.markdown import ROOT, table_rows
+from docs.audit_actions_page import NOTES, PAGE, audit_actions_page
+from docs.markdown import ROOT
+from tidings.console.audit.words import ACTIONS
 
-PAGE = ROOT / "docs" / "reference/audit-log.md"
 RECORDING = ("gateway", "users", "templates", "inbox", "kit/audit")
 ACTION = re.compile(r'"([a-z_]+\.(?:[a-z]+_)?[a-z]+(?:ed|wn))"')
 """Actions are named `<noun>.<past participle>`. No other strings in these services have this form."""
 
 
-def test_audit_actions_are_documented() -> None:
-    """The table lists all recorded actions, and no others."""
+def test_every_audit_action_has_a_sentence() -> None:
+    """The console and the page have a sentence for all recorded actions, and for no others."""
     sources = [
         path.read_text("utf-8")
         for service in RECORDING
         for path in (ROOT / "src" / tidings.__name__ / service).rglob("*.py")
     ]
     recorded = {action for source in sources for action in ACTION.findall(source)}
-    assert {name for names in table_rows(PAGE) for name in names if "." in name} == recorded
+    of_earlier_releases = {"user.replaced"}
+    assert recorded | of_earlier_releases == ACTIONS.keys()
+
+
+def test_page_is_current() -> None:
+    """The page is the one that `make reference` writes, and each note belongs to an action."""
+    assert PAGE.read_text("utf-8") == audit_actions_page(), "make reference"
+    assert NOTES.keys() <= ACTIONS.keys()

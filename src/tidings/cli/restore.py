@@ -103,7 +103,7 @@ async def _hold_until_requeue() -> None:
     show_held_work(held)
     out("If you can still read the old database, run this command with --old-database. Otherwise start the")
     out("services, and repeat the changes since the backup, such as opt-outs, erasures and key revocations.")
-    out("Then run `tidings requeue`. The steps are in docs/reference/restore.md.")
+    out("Then run `tidings requeue`. The steps are in docs/backup.md.")
 
 
 async def _has_tables(url: str) -> bool:

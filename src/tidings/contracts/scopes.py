@@ -1,4 +1,4 @@
-"""Permissions of credentials: scopes, and roles as sets of scopes (docs/reference/api-keys.md)."""
+"""Permissions of credentials: scopes, and roles as sets of scopes (docs/access.md)."""
 
 from collections.abc import Mapping
 from enum import StrEnum

@@ -36,7 +36,7 @@ STEP_TIMEOUT: Final = 600.0
 """Seconds for each step. A restored database has no statistics and an empty cache."""
 NEXT_STEP: Final = (
     "Next, if you keep the old Redis or RabbitMQ, stop the old services and run `tidings take-over`. "
-    "Then start the services, and repeat the lost changes (docs/reference/restore.md)."
+    "Then start the services, and repeat the lost changes (docs/backup.md#changes-to-repeat)."
 )
 
 _Steps = Mapping[str, Callable[[DatabaseReader, Database], Awaitable[int]]]
@@ -181,7 +181,7 @@ def _check_complete(unreadable: list[str], alternative: str) -> None:
         raise CannotContinue(
             f"The old database cannot show all {', '.join(unreadable)}. The rest was copied. If you can "
             f"repair it, run this command again. Otherwise {alternative}, and repeat these changes yourself. "
-            "docs/reference/restore.md says how."
+            "docs/backup.md#changes-to-repeat says how."
         )
 
 

@@ -33,7 +33,7 @@ from pg_namespace where nspname = any($1::text[])
 """
 _OTHER_WAYS = "To test the backup, add --test. For a second installation, choose another --folder."
 
-_COMPOSE_STEPS = "The commands for compose.small.yaml are in docs/reference/restore.md#with-compose."
+_COMPOSE_STEPS = "The commands for compose.small.yaml are in docs/backup.md#with-compose."
 
 
 def check_name(admin_url: str, required: str) -> None:

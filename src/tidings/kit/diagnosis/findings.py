@@ -18,7 +18,7 @@ class Severity(StrEnum):
 
 
 class Area(StrEnum):
-    """The part of an installation that a finding is about. docs/doctor.md has a row for each."""
+    """The part of an installation that a finding is about. docs/doctor.md has a section for each."""
 
     SERVICES = "services"
     SETTINGS = "settings"
