@@ -3,6 +3,10 @@
 Each case of `broadcast_cases.py` starts `tidings up` with one worker for each channel, and sends one
 broadcast. It is measured from the request until the last result is recorded. The providers' CPU time
 does not count.
+
+A distant provider is 20 ms away, and takes 80 ms more to accept a message. django-post-office sends the same
+newsletter to the same mail server, with `send_many`, rendering on delivery, batches of 2,000, two processes,
+and a log of failures only. Like Tidings, it has ten connections to the distant server.
 """
 
 import argparse

@@ -104,7 +104,7 @@ def test_deeply_nested_variables_are_refused(depth: int) -> None:
     """A schema bomb, or a bomb of values, is a fault and not a crash."""
     assert [fault.message for fault in check_schema(nested(depth))] == ["the schema is nested too deeply"]
     assert [fault.message for fault in check_variables(ORDER, nested(depth))] == [
-        "they are nested too deeply to be checked"
+        "they have more than 255 levels, so they cannot be checked"
     ]
 
 

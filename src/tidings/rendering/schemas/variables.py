@@ -28,7 +28,9 @@ SIMPLE_COST = 50
 MAX_DEPTH = 255
 SHORT_LIST = 20
 
-_TOO_DEEP = Fault(path="$.variables", message="they are nested too deeply to be checked")
+_TOO_DEEP = Fault(
+    path="$.variables", message=f"they have more than {MAX_DEPTH} levels, so they cannot be checked"
+)
 _SOMEWHERE = Fault(path="$.variables", message="they do not match the schema, but are too many to say where")
 
 

@@ -174,7 +174,10 @@ class _Translator:
             first, last = token.map or (0, 0)
             number = max(self._lines[first].number, self._line)
             if token.nesting and token.level >= MAX_DEPTH - 1:
-                raise MarkdownError(f"line {number + 1}: its lists and quotations are nested too deeply")
+                raise MarkdownError(
+                    f"line {number + 1}: its lists and quotations are nested too deeply. "
+                    f"The limit is {MAX_DEPTH - 1} levels"
+                )
             lines = "\n" * (number - self._line)
             self._line = number
             if token.type == "statements":
