@@ -13,7 +13,7 @@ from tidings.contracts.codes import Reason, Status
 
 ERRORS = ROOT / "docs" / "errors.md"
 DEPENDENCIES = ROOT / "docs" / "design" / "foundations.md"
-STATES = ROOT / "docs" / "reference/states.md"
+STATES = ROOT / "docs" / "states.md"
 
 
 def test_settings() -> None:
@@ -59,7 +59,7 @@ def test_dependencies_are_used() -> None:
 
 
 def test_states() -> None:
-    """docs/reference/states.md lists every state and every reason."""
+    """docs/states.md lists every state and every reason."""
     page = STATES.read_text("utf-8")
     assert [word for word in (*Status, *Reason) if f"`{word}`" not in page] == []
 

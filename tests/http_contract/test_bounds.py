@@ -1,8 +1,7 @@
-"""Every text, list and object in a request has a limit, which its type or docs/reference/limits.md names."""
+"""Every text, list and object in a request has a limit in its type, or is a known exception."""
 
 from importlib import import_module
 from inspect import get_annotations
-from pathlib import Path
 from re import _parser as patterns
 
 from msgspec import inspect
@@ -10,8 +9,6 @@ from msgspec import inspect
 from tidings.gateway.front.schema.documents import SERVICES
 from tidings.kit.http.lazy_routes import prepared_routes
 
-LIMITS = Path(__file__).parents[2] / "docs" / "reference" / "limits.md"
-BY_THE_REQUEST = "## Other fields and parameters"
 LONGEST_PATTERN = 10_000
 KNOWN = {
     *("?action", "?address", "?audience", "?before", "?category", "?column", "?cursor", "?email"),
@@ -86,9 +83,3 @@ def fields_without_limit():
 def test_every_field_has_a_limit():
     """A new text, list or object in a request needs `max_length`, `longest` or a pattern that limits it."""
     assert set(fields_without_limit()) == KNOWN
-
-
-def test_fields_without_a_limit_are_documented():
-    """The page of limits names each field that has no limit in its type."""
-    section = LIMITS.read_text().partition(BY_THE_REQUEST)[2].partition("\n## ")[0]
-    assert [one for one in sorted(KNOWN) if f"`{one.rpartition('.')[2].lstrip('?')}`" not in section] == []

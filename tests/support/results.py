@@ -1,4 +1,4 @@
-"""Counts a notification as docs/reference/results.md says, independently of the gateway's SQL."""
+"""Counts a notification as the descriptions of `ResultCounts` say, independently of the gateway's SQL."""
 
 from collections import Counter
 from collections.abc import Collection

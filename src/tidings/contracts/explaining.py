@@ -16,7 +16,11 @@ from tidings.contracts.warnings import RequestWarning
 
 StepName = Annotated[
     str,
-    Meta(description="The decision. docs/reference/explain.md lists all steps", examples=["quiet_hours"]),
+    Meta(
+        description="The decision, such as `suppression`, `category_preference`, `quiet_hours`, `render` or "
+        "`provider`. A `status` step is also in the timeline",
+        examples=["quiet_hours"],
+    ),
 ]
 
 

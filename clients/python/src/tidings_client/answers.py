@@ -1,4 +1,4 @@
-"""The gateway's responses. Unknown fields are ignored. `docs/reference/states.md` lists every status."""
+"""The gateway's responses. Unknown fields are ignored. `docs/states.md` lists every status."""
 
 from collections.abc import Callable
 from datetime import datetime

@@ -1,4 +1,4 @@
-"""The callback receiver in docs/reference/callbacks.md."""
+"""The callback receiver in docs/callbacks.md."""
 
 import asyncio
 import sys
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.expensive
 @pytest.fixture
 def program(tmp_path: Path) -> Path:
     """The receiver from the page as a file."""
-    (receiver,) = [block for block in blocks(ROOT / "docs/reference/callbacks.md") if block.info == "python"]
+    (receiver,) = [block for block in blocks(ROOT / "docs/callbacks.md") if "def is_genuine" in block.text]
     path = tmp_path / "receiver.py"
     path.write_text(receiver.text)
     return path

@@ -19,7 +19,7 @@ from tidings.kit.ids import now
 
 pytestmark = pytest.mark.expensive
 
-STATES = Path(__file__).parents[4] / "docs/reference/states.md"
+STATES = Path(__file__).parents[4] / "docs/states.md"
 _GIVE_REASON = "update notifications set reason = $2 where id = $1"
 _KEEP_QUIET = """
 insert into events (notification_id, attempt, status, at, reason, next_attempt_at)
