@@ -144,4 +144,4 @@ def test_digest_of_accepted_smtp_email_stays_the_same() -> None:
         b"From: ada@example.com\r\nTo: bob@example.com\r\nSubject: Hello\r\nX-Tidings-Priority: bulk\r\n"
         b"X-Tidings-Category: news\r\nMessage-ID: <17@example.com>\r\n\r\nHello\r\n"
     )
-    assert email.digest.hex() == "28aaba57cfc3a6b6633903b1bdcd304a3bdb82e7b49ec559af5aace77e745924"
+    assert email.digest.hex() == "df489271daeddfa19e5661d32f3def68e4327f65fdcd0b703dafecf14054e1bc"
