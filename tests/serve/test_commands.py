@@ -158,11 +158,11 @@ async def test_urls_without_the_other_variables_are_not_read(command, variables)
 
 
 async def test_settings_of_tidings_run_get_no_defaults(variables):
-    """An installation that names every server, and is not served, gets no inbox."""
+    """If they name every server, and nothing is served, PORT is not read. The inbox has its database."""
     servers = {"DATABASE": "DATABASE_URL", "BROKER": "DATABASE_URL", "CACHE": "REDIS_URL"}
     own = {f"TIDINGS_{name}_URL": variables[source] for name, source in servers.items()}
-    code, shown = await run_command("services", env=variables | own | {"PORT": str(free_port_base())})
-    assert (code, "inbox" in shown) == (0, False)
+    code, shown = await run_command("services", env=variables | own | {"PORT": "of another program"})
+    assert (code, "inbox" in shown) == (0, True), shown
 
 
 async def test_restore_that_keeps_redis(tmp_path, monkeypatch):
