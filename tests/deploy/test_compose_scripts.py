@@ -126,6 +126,7 @@ def test_upgrade_from_run_all_names_the_ports(server):
         (".env", "OUTBOX_URLS=http://relay:8009", "TIDINGS_GATEWAY_OUTBOX_URL"),
         (".env", "TELEGRAM_TOKEN_FILE=./token", "secrets/chat_telegram_token"),
         ("tidings.env", f"{LIST}=inbox\nTIDINGS_USERS_URL=http://127.0.0.1:8001", "TIDINGS_USERS_URL"),
+        ("tidings.env", f"{LIST}=inbox\nTIDINGS_RETENTION_DAYS=0", "TIDINGS_GATEWAY_RETENTION_DAYS"),
         ("tidings.env", f"#{LIST}=inbox", f"lacks {LIST}"),
     ],
 )

@@ -1,9 +1,11 @@
 """Settings of the inbox service."""
 
-from typing import Annotated
+from collections.abc import Mapping
+from typing import Annotated, ClassVar
 
 from tidings.delivery.settings import ChannelSettings
 from tidings.kit.settings import (
+    SHARED_RETENTION,
     AuditRetentionDays,
     DatabaseSeconds,
     DatabaseUrl,
@@ -16,6 +18,8 @@ from tidings.kit.settings import (
 
 class InboxSettings(ChannelSettings, frozen=True, kw_only=True):
     """Settings of the inbox service, which is a channel that stores its messages itself."""
+
+    removed: ClassVar[Mapping[str, str]] = SHARED_RETENTION
 
     port: Port = 8007
     database_url: DatabaseUrl

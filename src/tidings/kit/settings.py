@@ -70,7 +70,10 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     removed: ClassVar[Mapping[str, str]] = {}
-    """Former settings, each with what to do instead. While one is set, the service does not start."""
+    """Former settings, each with what to do instead. While one is set, the service does not start.
+
+    If the service has a field of that name, only the variable without the service is refused.
+    """
 
     def __repr__(self) -> str:
         """Shows names only: values may be secrets."""
@@ -230,6 +233,11 @@ DefaultTimeZone = Annotated[
         extra=SHARED,
     ),
 ]
+SHARED_RETENTION = {
+    "retention_days": "Set TIDINGS_GATEWAY_RETENTION_DAYS for notifications, TIDINGS_INBOX_RETENTION_DAYS "
+    "for inbox messages, and TIDINGS_USERS_RETENTION_DAYS for replies to text messages"
+}
+"""An entry of `Settings.removed`. One variable for all services would delete data that was not meant."""
 AuditRetentionDays = Annotated[
     int,
     about(
@@ -306,11 +314,12 @@ def load_settings[S: Settings](kind: type[S], service: str, environ: Mapping[str
 
 
 def _describe_removed(kind: type[Settings], service: str, environ: Mapping[str, str]) -> list[str]:
-    return [
-        f"{given[0]} no longer exists, so remove it. {advice}"
-        for name, advice in kind.removed.items()
-        if (given := _find_readable([f"{service}_{name}", name], environ))
-    ]
+    faults = []
+    for name, advice in kind.removed.items():
+        names = [name] if name in kind.__struct_fields__ else [f"{service}_{name}", name]
+        if given := _find_readable(names, environ):
+            faults.append(f"{given[0]} no longer exists, so remove it. {advice}")
+    return faults
 
 
 def _explain_rejection(text: str, error: ValueError) -> str:
