@@ -1,4 +1,4 @@
-"""How a broadcast becomes messages (docs/reference/broadcasts.md)."""
+"""How a broadcast becomes messages (docs/broadcasts.md)."""
 
 from dataclasses import dataclass, field
 

@@ -1,4 +1,4 @@
-"""Opt-outs, and the users and addresses for which they hold (docs/reference/preferences.md)."""
+"""Opt-outs, and the users and addresses for which they hold (docs/preferences.md)."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -89,7 +89,7 @@ def release_former(world: World, address: Place) -> None:
 
 
 def merge(world: World, user: User, other: User) -> None:
-    """Merge `other` into `user` (docs/reference/merging.md)."""
+    """Merge `other` into `user` (docs/users.md)."""
     held = [(event, digests.timing_of(event)) for event in world.having(State.HELD)]
     world.consent.end_switches(user)
     world.consent.end_switches(other)

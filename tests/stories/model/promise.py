@@ -1,4 +1,4 @@
-"""The promise: the result of one attempt to send one message (docs/reference/preferences.md, "Consent")."""
+"""The promise: the result of one attempt to send one message (docs/preferences.md)."""
 
 from dataclasses import dataclass, field
 from enum import Enum, auto
