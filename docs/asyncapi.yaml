@@ -1711,9 +1711,9 @@ components:
     ReceiptReport:
       title: ReceiptReport
       description: |-
-        Several receipts in one broker message; with `subscriptions` its schema is 2, with `replies` 3.
+        Several receipts in one broker message.
 
-        Only builds before 1.0 fill `accepted`, with the receipts of that kind.
+        Queued messages of earlier releases can have the `schema` 2 or 3, and receipts in `accepted`.
       type: object
       properties:
         schema:

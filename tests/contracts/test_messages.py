@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tidings.contracts.codes import Channel, Priority, Reason, Status
-from tidings.contracts.messages import DeliveryMessage, StatusEvent, StatusReport
+from tidings.contracts.messages import DeliveryMessage, ReceiptReport, StatusEvent, StatusReport
 
 moments = st.datetimes(min_value=datetime(2000, 1, 1), timezones=st.just(UTC))  # noqa: DTZ001 - hypothesis adds the zone
 ids = st.uuids(version=4)
@@ -113,3 +113,10 @@ def test_wrong_value_is_named(change: dict[str, object]) -> None:
     """A value of the wrong type is rejected, and the error names the field."""
     with pytest.raises(msgspec.ValidationError, match=next(iter(change))):
         decode(**change)
+
+
+@pytest.mark.parametrize("schema", [2, 3])
+def test_queued_receipts_of_earlier_releases_are_read(schema: int) -> None:
+    """They gave another number to a report with subscriptions or replies."""
+    body = msgspec.json.encode({"schema": schema, "receipts": [], "subscriptions": []})
+    assert msgspec.json.decode(body, type=ReceiptReport).schema == schema

@@ -1,4 +1,3 @@
-import msgspec
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -141,14 +140,6 @@ ONLY_AFTER_RENDERING = {
 def test_text_follows_the_values(html: str, text: str) -> None:
     """If the values decide which elements there are, the text says what the rendered HTML says."""
     assert rendered(compiled({"parts": BUTTON}, html=html, preheader="Hi"), VALUES).text == f"{text}\n"
-
-
-@pytest.mark.parametrize("html", ONLY_AFTER_RENDERING)
-def test_workers_of_earlier_releases_still_have_a_text(html: str) -> None:
-    """A version renders with a text if its reader does not know `text_late`."""
-    template = compiled({"parts": BUTTON}, html=html)
-    stored = msgspec.json.encode(template).replace(b'"text_late"', b'"unknown"')
-    assert rendered(msgspec.json.decode(stored, type=type(template)), VALUES).text is not None
 
 
 @pytest.mark.parametrize(

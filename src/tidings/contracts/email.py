@@ -271,7 +271,7 @@ class EmailOptions(Incoming, frozen=True, kw_only=True):
     sender: SenderId | None = None
     shown_to: ShownAddresses = []
     shown_cc: ShownAddresses = []
-    # An unset field is not written, so fingerprints and stored requests stay as in builds before 1.0.
+    # An unset field is not written, so the fingerprints of stored requests still match.
     from_name: FromName | UnsetType | None = UNSET
     from_name_for: (
         Annotated[Address, Meta(description="`from_name` applies only if the sender has this address")]
@@ -303,7 +303,7 @@ class EmailParts(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     reply_to: str | None = None
     further_reply_to: list[str] = []
-    """Apart from the first, which has its own field in the messages of builds before 1.0."""
+    """Apart from the first, which stored and queued messages have in `reply_to`."""
     cc: list[str] = []
     bcc: list[str] = []
     headers: dict[str, str] = {}
@@ -319,7 +319,7 @@ class EmailParts(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     from_name: str | None = None
     from_name_for: str | None = None
     unsubscribe_headers: dict[str, str] = {}
-    """The caller's `List-Unsubscribe` headers. Builds before 1.0 store them apart from `headers` too."""
+    """The caller's `List-Unsubscribe` headers. Stored and queued messages have them apart from `headers`."""
     broadcast_id: UUID | None = None
     """For the header `Feedback-ID`."""
 

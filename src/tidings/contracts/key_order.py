@@ -1,8 +1,8 @@
 """The order of the keys in variables, which `jsonb` loses and a template's loop shows.
 
-The record of an order is stored beside the variables. It has only numbers, so releases that do not know it
-leave no personal data behind. In it, an object has the ranks of its keys under "", and the record of each
-value under the rank of its key. A list has the records of its items; the last one stands for the rest.
+The record of an order is stored beside the variables. It has only numbers, so it is no personal data. In it,
+an object has the ranks of its keys under "", and the record of each value under the rank of its key. A list
+has the records of its items; the last one stands for the rest.
 """
 
 from collections.abc import Iterable

@@ -13,12 +13,12 @@ CANCELLED: Final = "cancelled"
 STOPPED: Final = "stopped"
 """The field that bars further attempts after an unknown outcome. Its entry is an unconfirmed send.
 
-Workers that do not know the field would take `cancelled` to mean that the notification was never sent.
+`cancelled` would mean that the notification was never sent.
 """
 REPLACED: Final = "replaced"
 """The field that bars every send of a digest, because a gateway builds other notifications from its events.
 
-Its entry is an unconfirmed send. Workers that do not know the field would lose the events after a cancel.
+Its entry is an unconfirmed send.
 """
 IN_BATCH: Final = "+batch"
 """Follows the provider in an entry if the message's own idempotency key may not cover that send."""

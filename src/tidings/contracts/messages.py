@@ -282,9 +282,9 @@ class AddressOptOut(SubscriptionChange, frozen=True, kw_only=True):
 
 
 class ReceiptReport(msgspec.Struct, frozen=True, kw_only=True):
-    """Several receipts in one broker message; with `subscriptions` its schema is 2, with `replies` 3.
+    """Several receipts in one broker message.
 
-    Only builds before 1.0 fill `accepted`, with the receipts of that kind.
+    Queued messages of earlier releases can have the `schema` 2 or 3, and receipts in `accepted`.
     """
 
     schema: Literal[1, 2, 3] = 1

@@ -13,6 +13,6 @@ MISSING_CATEGORY = (
 )
 
 
-def missing_category_error(field: str = "$.category") -> Unprocessable:
+def missing_category_error() -> Unprocessable:
     """The error for content or a template without a category. It lists the usual ones."""
-    return invalid_field(field, MISSING_CATEGORY, code="missing_category")
+    return invalid_field("$.category", MISSING_CATEGORY, code="missing_category")

@@ -130,8 +130,8 @@ class TooSlow(ProblemError):
 
     status = HTTPStatus.REQUEST_TIMEOUT
 
-    def __init__(self, detail: str, *, code: str = "too_slow") -> None:
-        super().__init__(detail, code=code, headers={"Connection": "close"})
+    def __init__(self, detail: str) -> None:
+        super().__init__(detail, code="too_slow", headers={"Connection": "close"})
 
 
 class Conflict(ProblemError):

@@ -52,7 +52,6 @@ def _build_subscription_report(
     changes: Sequence[SubscriptionChange], replies: list[NewReply]
 ) -> ReceiptReport:
     return ReceiptReport(
-        schema=3 if replies else 2,
         receipts=[],
         replies=replies,
         subscriptions=[one for one in changes if not isinstance(one, AddressOptOut)],

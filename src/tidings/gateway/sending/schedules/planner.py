@@ -67,7 +67,7 @@ class SchedulePlanner:
             error.errors = [replace(one, field=nested_field_path(one.field)) for one in error.errors]
             raise
         user_id = resolved.first.user_id
-        # A default channel is stored, so the schedule keeps it, as in builds before 1.0.
+        # A default channel is stored, so the schedule keeps it.
         channel = None if resolved.first.template_channels else resolved.first.channel
         new = replace(new, notification=replace(notification, user_id=user_id, to=None, channel=channel))
         zone = await self._resolve_time_zone(new.time_zone, user_id)

@@ -31,7 +31,7 @@ COMMENT ON COLUMN broker.message.owner IS 'advisory lock that the consumer holds
 CREATE INDEX IF NOT EXISTS message_waiting ON broker.message (queue, available_at, seq) WHERE owner IS NULL;
 CREATE INDEX IF NOT EXISTS message_leased ON broker.message (queue) WHERE owner IS NOT NULL;
 """
-# Separate, because release 1.0 did not create it, and the statements above would lock its messages.
+# Separate, because a schema of release 1.0 lacks only this table, and the statements above lock messages.
 _MARKS = "CREATE TABLE IF NOT EXISTS broker.installation (owner text PRIMARY KEY, id text NOT NULL)"
 
 

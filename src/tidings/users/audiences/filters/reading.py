@@ -41,14 +41,14 @@ _OTHER_FIELDS = {
 }
 
 
-def read_filter(written: object, *, at: str = "$.filter") -> Node:
+def read_filter(written: object) -> Node:
     """Read a filter from a request.
 
     Raises:
         Unprocessable: the filter has errors, which are all listed.
     """
     reader = _Reader()
-    node = reader.read(written, at, depth=1)
+    node = reader.read(written, "$.filter", depth=1)
     if reader.faults or node is None:
         raise invalid_fields(reader.faults)
     return node

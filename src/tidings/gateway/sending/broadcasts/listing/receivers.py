@@ -212,7 +212,7 @@ where exists (select from repeats_of(n.id) where may_reach)
 #
 # A duplicate got the broadcast if the holder of its address did. Its `shared_address` names that holder until
 # the broadcast ends, and then `holder_notification` does (ending.py). A retry may have replaced that
-# notification. Builds before 1.0 may note none.
+# notification. Rows from before 1.0 may name none.
 _PART = """
 with part as (
     select found.id as position, found.* from unnest($2::text[]) as its (status) cross join lateral (
