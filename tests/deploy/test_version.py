@@ -144,7 +144,7 @@ def test_marked_commit_is_the_release(repository, tmp_path):
 def test_changelog_names_the_commit_of_each_release():
     """Only a release itself lacks its commit. The next change must name it, and turn IS_RELEASE off."""
     changelog = (ROOT / "CHANGELOG.md").read_text("utf-8")
-    releases = re.findall(r"(?m)^## ([1-9][\d.]+)\n\n(Commit `[0-9a-f]{40}`)?", changelog)
+    releases = re.findall(r"(?m)^\| ([1-9][\d.]+) \| \d{4}-\d\d-\d\d \| \d+ \| *(`[0-9a-f]{40}`)?", changelog)
     assert releases[0][0] == RELEASE
     assert [number for number, commit in releases if not commit] == ([RELEASE] if IS_RELEASE else [])
     assert not (IS_RELEASE and "## Unreleased" in changelog)
