@@ -63,7 +63,9 @@ DedupeSeconds = Annotated[
 UserId = Annotated[
     EitherId,
     Meta(
-        description="A stored user, instead of `to`: the `id` from Tidings, or your own `external_id`",
+        description="A stored user, instead of `to`: the `id` from Tidings, or your own `external_id`. If"
+        " your own ids are UUIDs of version 7 too, give them as `external_id` in `to`. Here, they would be"
+        " accepted while the user service is down, and fail later",
         examples=["01990c3e-5b10-7a55-9c0e-0d5b1f2a3c4d"],
     ),
 ]
@@ -115,8 +117,9 @@ RequestId = Annotated[
         min_length=1,
         max_length=255,
         description="Idempotency key, such as the number of an order. Required unless you send an"
-        " `Idempotency-Key` header. If you send the same request again, nothing is sent twice. The key is"
-        " kept for 24 hours unless the installation sets another time, or as long as its broadcast is stored",
+        " `Idempotency-Key` header, which then is the key. If you send the same request again, nothing is"
+        " sent twice. The key is kept for 24 hours unless the installation sets another time, or as long as"
+        " its broadcast is stored",
         examples=["order-17"],
     ),
 ]
@@ -213,7 +216,8 @@ class Fallback(Incoming, frozen=True, kw_only=True):
         Meta(
             ge=10,
             le=7 * 86_400,
-            description="Time that the first channel has, counted from the acceptance, or from `send_at`",
+            description="Time that the first channel has, counted from the acceptance, or from `send_at`. If"
+            " Tidings queues the first notification late, as in a backlog, it counts from then",
         ),
     ] = 600
     unless: Reached = Reached.REACHED

@@ -57,9 +57,12 @@ class MicrosoftGraph(Provider[Email]):
     client_secret: Secret
     """The secret's value, not its id."""
     url: str = "https://graph.microsoft.com"
-    """Each [national cloud](https://learn.microsoft.com/graph/deployments) has its own."""
+    """Each [national cloud](https://learn.microsoft.com/graph/deployments) has its own:
+    `https://graph.microsoft.us` for GCC High, `https://dod-graph.microsoft.us` for DoD, and
+    `https://microsoftgraph.chinacloudapi.cn` for China."""
     login_url: str = "https://login.microsoftonline.com"
-    """The address of the login. Change it together with `url`."""
+    """The address of the login. Change it together with `url`: `https://login.microsoftonline.us` for GCC
+    High and DoD, and `https://login.chinacloudapi.cn` for China."""
 
     def login(self) -> Request:
         return Request(

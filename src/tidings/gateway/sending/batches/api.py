@@ -109,5 +109,6 @@ routes.add_dry_run(
     examples.DRY_BATCH_RESPONSE,
     name="dryRunBatch",
     summary="Try a batch without sending it",
-    text="Lists every decision about each notification.",
+    text="Lists every decision about each notification. Each is checked alone, so the dry run does not notice"
+    " a shared `dedupe_key`, a limit that the batch would use up, or a user whom an earlier one would store.",
 )
