@@ -1,9 +1,9 @@
-# Tidings in production on one server, with two processes of each service. docs/reference/containers.md lists the
+# Tidings in production on one server, with two processes of each service. docs/compose.md lists the
 # commands. PostgreSQL, RabbitMQ and Redis or Valkey run elsewhere. A reverse proxy has the certificates
-# (docs/reference/tls.md#several-processes); it finds the gateway on ports 8000 and 8001, push on 8014 and 8015, and
+# (deploy/nginx/several-processes.conf); it finds the gateway on ports 8000 and 8001, push on 8014 and 8015, and
 # the console on 8005.
 #
-# .env         names the installation, its image and its ports (docs/reference/containers.md#the-file-env).
+# .env         names the installation, its image and its ports (docs/compose.md#the-file-env).
 # tidings.env  contains your settings, with the list of optional services.
 # secrets/     contains a file for each secret. Each service only gets its own files, and the shared ones.
 

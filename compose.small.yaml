@@ -1,7 +1,7 @@
 # The simplest way to production: all services of Tidings in one process, with PostgreSQL and Valkey beside it.
 # docs/operating.md#one-process lists the commands, and links to the steps for splitting the process later.
 #
-# .env         names the installation, its image and its ports (docs/reference/containers.md#the-file-env).
+# .env         names the installation, its image and its ports (docs/compose.md#the-file-env).
 # tidings.env  contains your settings and secrets.
 # secrets/     contains those that you prefer as files. User 10001 must be able to read them.
 

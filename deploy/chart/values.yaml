@@ -37,7 +37,7 @@ secrets:
   # If you list keys of the existing Secret, pods get no others.
   keys: []
 
-# Any of inbox, sms, chat and outbox. docs/reference/optional-services.md names the secrets that each one needs.
+# Any of inbox, sms, chat and outbox. Their pages in docs/ name the secrets that they need.
 # To remove an inbox that is running, list no-inbox.
 optionalServices: []
 

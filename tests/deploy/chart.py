@@ -11,7 +11,7 @@ from docs.markdown import blocks
 
 ROOT = Path(__file__).parents[2]
 CHART = ROOT / "deploy" / "chart"
-PAGE = ROOT / "docs" / "reference" / "kubernetes.md"
+PAGE = ROOT / "docs" / "kubernetes.md"
 VARIANTS = {path.name.removesuffix("-values.yaml"): path for path in CHART.glob("ci/*-values.yaml")}
 
 

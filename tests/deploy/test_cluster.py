@@ -15,7 +15,7 @@ from upgrades.conftest import FIFTH_FORMAT, extract_release
 pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
-PAGE = "docs/reference/kubernetes.md"
+PAGE = "docs/kubernetes.md"
 ALWAYS = {"gateway", "users", "templates", "email", "push", "console", "intake"}
 GENERATED = (
     *("service_secret", "metrics_token", "gateway_bootstrap_api_key", "email_dkim_key"),

@@ -35,7 +35,7 @@ async def test_rolling_restart_behind_nginx(tmp_path):
 
     async with AsyncExitStack() as stack:
         stack.enter_context(
-            running_nginx(tmp_path, "Several processes", {443: front, 8000: ports[0], 8001: ports[1]})
+            running_nginx(tmp_path, "several-processes", {443: front, 8000: ports[0], 8001: ports[1]})
         )
         processes = {port: await start(stack, port) for port in ports}
         headers = {"Host": "notify.example.com"}

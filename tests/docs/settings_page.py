@@ -91,9 +91,10 @@ Below, **required** applies only to `tidings run`. Times are in seconds.
 | Variable | Meaning | Value | Default |
 |---|---|---|---|
 | `TIDINGS_SECRETS_FOLDER` | the [secrets folder](../access.md#the-secrets-folder) | text | none |
-| `TIDINGS_OPTIONAL_SERVICES` | [which ones run](optional-services.md) | names, separated by commas | \
-`inbox` with `tidings serve`, otherwise none |
-| `TIDINGS_SERVICES_HOST` | the services' [host](optional-services.md#addresses) | text | `127.0.0.1` |
+| `TIDINGS_OPTIONAL_SERVICES` | [which ones run](../operating.md#optional-services) | \
+names, separated by commas | `inbox` with `tidings serve`, otherwise none |
+| `TIDINGS_SERVICES_HOST` | the services' [host](../operating.md#a-process-for-each-service) | \
+text | `127.0.0.1` |
 """
 _UP = """\
 ## Command line

@@ -41,7 +41,7 @@ PRIVATE = {
     "console": "/metrics /metrics/jobs /schema*",
     "push": "/contents /diagnosis /forecasts /metrics /metrics/jobs /providers* /rehearsals /schema*",
 }
-"""Add a new route to one of these two tables, and if it is public, to docs/reference/tls.md."""
+"""Add a new route to one of these two tables, and if it is public, to deploy/nginx/several-processes.conf."""
 
 
 @pytest.fixture(scope="module")

@@ -157,7 +157,7 @@ class HostedStack(Stack):
 async def hosted_stack(**variables: str) -> AsyncIterator[HostedStack]:
     """`tidings serve` behind the manual's block for nginx, with TLS. `variables` are added or replaced."""
     port, tls_port = free_port_base(), free_port()
-    with folder_for_homes() as folder, running_nginx(folder, "nginx", {443: tls_port, 8000: port}):
+    with folder_for_homes() as folder, running_nginx(folder, "one-process", {443: tls_port, 8000: port}):
         async with _serving(port, f"https://localhost:{tls_port}", variables, CONNECTIONS) as stack:
             yield stack
 
@@ -168,7 +168,7 @@ async def production_stack(second_port: int, /, **variables: str) -> AsyncIterat
     port, tls_port = free_port_base(), free_port()
     with (
         folder_for_homes() as folder,
-        running_nginx(folder, "nginx", {443: tls_port, 8000: port}, second_port=second_port),
+        running_nginx(folder, "one-process", {443: tls_port, 8000: port}, second_port=second_port),
     ):
         url = f"https://localhost:{tls_port}"
         async with _serving(port, url, variables, CONNECTIONS, for_tests=False) as stack:

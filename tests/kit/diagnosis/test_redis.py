@@ -138,7 +138,7 @@ async def test_expired_redis_certificate_is_named(node, tmp_path):
 
 async def test_missing_redis_permissions_are_named(node):
     """The Redis user in the manual has all permissions that the doctor needs. Missing ones are named."""
-    page = ROOT / "docs/reference/redis.md"
+    page = ROOT / "docs/backing-services.md"
     (command,) = [one.text for one in blocks(page) if "ACL SETUSER" in one.text]
     permissions = "+info +config|get"
     assert permissions in command

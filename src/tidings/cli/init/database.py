@@ -287,7 +287,7 @@ class DatabaseInit:
             f"The user of --database {without_login(self._url)} may not do this: {error}. It has to be a "
             "superuser, or one who may create roles (ALTER ROLE … CREATEROLE) and schemas (GRANT CREATE ON "
             "DATABASE … TO …). Or let --sql show the statements, and an administrator run them. Or skip "
-            "this command, and use one role for all services (docs/reference/postgresql.md#one-role)."
+            "this command, and use one role for all services (docs/backing-services.md#one-role)."
         )
 
 

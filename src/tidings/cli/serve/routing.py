@@ -31,7 +31,7 @@ _NOT_FOUND = Problem(
     title=HTTPStatus.NOT_FOUND.phrase,
     status=HTTPStatus.NOT_FOUND,
     code="no_such_path",
-    detail="This path is not public here (docs/reference/tls.md). The API is described in docs/reference/api",
+    detail="This path is not public here. The API is described in docs/reference/api",
 )
 _NO_CONSOLE = (
     "This path is not public here. TIDINGS_PUBLIC_URL has a path, below which the console cannot run. "

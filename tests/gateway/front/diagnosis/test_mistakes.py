@@ -119,8 +119,7 @@ async def dns():
 
 def manual(command):
     """The shell blocks about RabbitMQ and Redis that contain this command."""
-    pages = (ROOT / "docs/reference" / name for name in ("rabbitmq.md", "redis.md"))
-    return [block.text for page in pages for block in blocks(page) if command in block.text]
+    return [block.text for block in blocks(ROOT / "docs/backing-services.md") if command in block.text]
 
 
 @pytest.fixture(scope="module")
