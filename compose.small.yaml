@@ -49,7 +49,10 @@ x-storage: &storage
 services:
   tidings:
     <<: *container
-    command: [serve]
+    # deploy/compose/prepare sets this. An installation without it ran `run all`, whose ports must not close unnoticed.
+    command:
+      - "${TIDINGS_COMMAND:?The ports 8004 and 8005 are gone. Send their routes in your proxy to the port of the gateway,
+        and then add TIDINGS_COMMAND=serve to .env (docs/upgrading.md)}"
     restart: unless-stopped
     stop_grace_period: 30s # more than 1.35 times TIDINGS_SHUTDOWN_SECONDS
     volumes: ["./secrets:/run/secrets"]

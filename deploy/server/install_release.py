@@ -146,12 +146,8 @@ class Settings:
             )
         # An address alone can be that of another server.
         elsewhere = {f"TIDINGS_{name}_URL": "" for name in ("SMS", "CHAT", "OUTBOX")}
-        command = [str(release / "bin/tidings"), "services"]
-        environment = os.environ | self._given | elsewhere
-        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)  # noqa: S603 - ours
-        if done.returncode:
-            raise Failure(done.stderr.strip())
-        return [name for name in PORTS if name in done.stdout.split()]
+        listed = _read_output([release / "bin/tidings", "services"], self._given | elsewhere).split()
+        return [name for name in PORTS if name in listed]
 
     def port(self, service: str) -> int:
         """The port of a service's HTTP server."""
@@ -244,6 +240,8 @@ class Release:
         self._settings = settings
         self._processes = processes
         self._turned_on = settings.find_services(folder)
+        if ALL in processes.names:  # the start checks this too, but only after the migration
+            _read_output([folder / "bin/tidings", "services", ALL], settings.variables())
 
     def migrate(self) -> None:
         """Migrate the schemas for the release. Running services of its major version can use them, too."""
@@ -444,6 +442,14 @@ def _run(command: Sequence[str | Path], settings: Mapping[str, str] | None = Non
     code = subprocess.run(command, check=False, env={**os.environ, **(settings or {})}).returncode  # noqa: S603 - an operator's own
     if code:
         raise Failure(f"`{shlex.join(map(str, command))}` has failed with code {code}.")
+
+
+def _read_output(command: Sequence[str | Path], settings: Mapping[str, str]) -> str:
+    environment = {**os.environ, **settings}
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)  # noqa: S603 - ours
+    if done.returncode:
+        raise Failure(done.stderr.strip())
+    return done.stdout
 
 
 def _listens(release: Path, port: int) -> bool:

@@ -1,7 +1,9 @@
 """Which services an installation has, and where they reach one another."""
 
+import re
 import socket
 from contextlib import nullcontext
+from pathlib import Path
 
 import pytest
 
@@ -14,6 +16,7 @@ from tidings.kit.settings import SettingsError
 ALWAYS = {"gateway", "users", "templates", "email", "push", "console", "intake"}
 LIST = "TIDINGS_OPTIONAL_SERVICES"
 HOST = "TIDINGS_SERVICES_HOST"
+COMPOSE_SETTINGS = Path(__file__).parents[2] / "deploy/compose/ports.env"
 
 
 @pytest.fixture
@@ -91,6 +94,38 @@ async def test_relay_does_not_stop_unnoticed(command):
     """Without a list, too, its database alone is an error."""
     code, shown = await run_command(*command.split(), env={"TIDINGS_OUTBOX_DATABASE_URL": "postgresql://db"})
     assert (code, f"{LIST} lacks outbox" in shown) == (2, True), shown
+
+
+@pytest.mark.parametrize("start", [addresses_together, addresses_apart])
+@pytest.mark.parametrize(
+    ("switch", "remedy"),
+    [
+        ("COMPOSE_PROFILES", "Add inbox"),
+        ("SMS_REPLICAS", "Add sms"),
+        ("CHAT_REPLICAS", "Add chat"),
+        ("OUTBOX_REPLICAS", "Add outbox"),
+        ("OUTBOX", "Add outbox"),
+        ("OUTBOX_URLS", "TIDINGS_GATEWAY_OUTBOX_URL"),
+        ("TELEGRAM_TOKEN_FILE", "secrets/chat_telegram_token"),
+    ],
+)
+def test_former_switch_of_compose_stops_the_start(start, switch, remedy):
+    """That needs no upgrade script. A switch of a listed service may stay."""
+    (variable,) = re.findall(rf"^(\w+)=\$\{{{switch}:-\}}$", COMPOSE_SETTINGS.read_text(), re.MULTILINE)
+    with pytest.raises(SettingsError, match=rf"^{switch} in \.env .*{remedy}"):
+        start({LIST: "none", variable: "1"})
+    assert start({LIST: "none", variable: ""})
+    if remedy.startswith("Add"):
+        assert start({LIST: remedy.removeprefix("Add "), variable: "1"})
+
+
+async def test_check_of_one_process():
+    """Before a migration, it finds an address at which only a separate process could answer."""
+    environ = {LIST: "none", "TIDINGS_SMS_URL": "http://127.0.0.1:8008"}
+    code, shown = await run_command("services", "all", env=environ)
+    assert (code, f"{LIST} lacks sms" in shown) == (2, True), shown
+    assert await run_command("services", "sms", env=environ) == (0, "")
+    assert await run_command("services", "all", env=environ | {LIST: "sms"}) == (0, "")
 
 
 def test_order_of_the_services():

@@ -2,7 +2,7 @@
 
 It only supports the commands of Docker and Compose that the scripts in `deploy/compose` use, with the effects
 in their manuals. The image `broken` is never healthy, `missing` does not exist, `major` has the next
-major version, and containers of `1.2` have the command `run all`.
+major version, and `strict` refuses the settings.
 """
 
 import json
@@ -90,19 +90,17 @@ def compose(words):
 
 succeeded = True
 match sys.argv[1:]:
-    case ["compose", *_, "run", "--rm", "--no-deps", "-T", _, "services"]:
+    case ["compose", *_, "run", "--rm", "--no-deps", "-T", _, "services", process]:
         if image == "missing":
             sys.exit("Unable to find image")
-        listed = Path("tidings.env").read_text().partition("TIDINGS_OPTIONAL_SERVICES=")[2].split("\n")[0]
-        sys.stdout.write("\n".join(["gateway", *listed.split(",")]))
+        if image == "strict":
+            sys.exit(f"The settings do not fit {process}")
     case ["compose", *words]:
         succeeded = compose(words)
     case ["run", "--rm", "--network", "none", name, "--version"]:
         sys.stdout.write(version_of(name))
     case ["exec", name, "tidings", "--version"] if name in containers:
         sys.stdout.write(version_of(containers[name]["image"]))
-    case ["inspect", "--format", "{{.Config.Cmd}}", name] if name in containers:
-        sys.stdout.write("[run all]" if containers[name]["image"] == "1.2" else "[serve]")
     case ["inspect", "--format", "{{.State.Status}} {{.State.Health.Status}}", name] if name in containers:
         sys.stdout.write(f"running {'healthy' if containers[name]['healthy'] else 'unhealthy'}")
     case ["inspect", "--format", template, name] if name in containers:

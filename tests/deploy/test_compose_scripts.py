@@ -45,16 +45,16 @@ class Server:
             command, cwd=self.clone(clone), env=environ, capture_output=True, text=True, check=False
         )
 
-    def start_small(self, *overrides, image="old"):
+    def start_small(self, *overrides):
         (self.clone() / ".env").write_text("TIDINGS_IMAGE=old\nSTORAGE_PASSWORD=secret")
-        self.start(*overrides, base="compose.small.yaml", services=("tidings",), image=image)
+        self.start(*overrides, base="compose.small.yaml", services=("tidings",))
 
-    def start(self, *overrides, base="compose.production.yaml", services=SERVICES, image="old"):
+    def start(self, *overrides, base="compose.production.yaml", services=SERVICES):
         (self.clone() / "tidings.env").write_text(f"{LIST}=none\n")
         (self.clone() / "secrets").mkdir(exist_ok=True)
         files = [word for file in (base, *overrides) for word in ("--file", file)]
         up = ["up", "--detach", "--no-deps", "--no-recreate", "--wait", *services]
-        assert self.run("docker", "compose", *files, *up, image=image).returncode == 0
+        assert self.run("docker", "compose", *files, *up).returncode == 0
 
     @property
     def state(self):
@@ -109,22 +109,25 @@ def test_failed_upgrade_of_one_process(server, image, stopped):
 
 
 def test_upgrade_from_run_all_names_the_ports(server):
-    """The operator learns once that the proxy's routes have to change."""
-    server.start_small(image="1.2")
-    assert ["8005 and 8004" in server.run(UPGRADE, image="new").stdout for _ in range(2)] == [True, False]
+    """The process keeps running until the operator has changed the proxy's routes."""
+    server.start_small()
+    (server.clone() / ".env").write_text("TIDINGS_COMMAND=run-all")
+    done = server.run(UPGRADE, image="new")
+    assert (done.returncode, server.state["least"], "8004 and 8005" in done.stderr) == (1, {}, True)
+
+
+@pytest.mark.parametrize(("start", "process"), [(Server.start_small, "all"), (Server.start, "gateway")])
+def test_new_image_checks_the_settings_first(server, start, process):
+    """Its reason is shown, and no container is stopped."""
+    start(server)
+    done = server.run(UPGRADE, image="strict")
+    assert (done.returncode, server.state["least"]) == (1, {})
+    assert f"do not fit {process}" in done.stderr
 
 
 @pytest.mark.parametrize(
     ("file", "line", "replacement"),
     [
-        (".env", "TIDINGS_COMMAND=run-all", "`tidings serve`"),
-        (".env", "OUTBOX=yes", f"Add outbox to {LIST}"),
-        (".env", "export OUTBOX_REPLICAS=1", f"Add outbox to {LIST}"),
-        (".env", "SMS_REPLICAS='2'", f"Add sms to {LIST}"),
-        (".env", "CHAT_REPLICAS=1", f"Add chat to {LIST}"),
-        (".env", "COMPOSE_PROFILES=own,inbox", f"Add inbox to {LIST}"),
-        (".env", "OUTBOX_URLS=http://relay:8009", "TIDINGS_GATEWAY_OUTBOX_URL"),
-        (".env", "TELEGRAM_TOKEN_FILE=./token", "secrets/chat_telegram_token"),
         ("tidings.env", f"{LIST}=inbox\nTIDINGS_USERS_URL=http://127.0.0.1:8001", "TIDINGS_USERS_URL"),
         ("tidings.env", f"{LIST}=inbox\nTIDINGS_RETENTION_DAYS=0", "TIDINGS_GATEWAY_RETENTION_DAYS"),
         ("tidings.env", f"#{LIST}=inbox", f"lacks {LIST}"),
@@ -139,11 +142,9 @@ def test_removed_setting_names_its_replacement(server, file, line, replacement):
     assert replacement in done.stderr
 
 
-def test_removed_settings_that_cannot_matter(server):
-    """They may stay, as may the numbers of processes, and addresses of other machines."""
+def test_addresses_that_may_stay(server):
+    """They are the public one, and those of other machines."""
     server.start_small()
-    with (server.clone() / ".env").open("a") as file:
-        file.write("\nTIDINGS_COMMAND=serve\nOUTBOX=yes\nSMS_REPLICAS=1\nCHAT_REPLICAS=0\nOUTBOX_URLS=\n")
     addresses = "TIDINGS_PUBLIC_URL=http://localhost:8000\nTIDINGS_CHAT_URL=http://chat.internal:8010"
     (server.clone() / "tidings.env").write_text(f"{LIST}=sms,outbox\n{addresses}")
     assert server.run(UPGRADE, image="new").returncode == 0
@@ -216,8 +217,8 @@ def test_new_installations_differ(server):
     for clone in ("production", "staging"):
         assert server.run(PREPARE, "small", clone=clone).returncode == 0
     first, second = dot_env(server.clone()), dot_env(server.clone("staging"))
-    assert first.keys() == {"PROJECT_NAME", "TIDINGS_IMAGE", "STORAGE_PASSWORD"}
-    assert first.items() & second.items() == set()
+    assert first.keys() == {"PROJECT_NAME", "TIDINGS_IMAGE", "TIDINGS_COMMAND", "STORAGE_PASSWORD"}
+    assert first.items() & second.items() == {("TIDINGS_COMMAND", "serve")}
     first, second = dot_env(server.clone(), "tidings.env"), dot_env(server.clone("staging"), "tidings.env")
     assert {name for name in first if first[name] != second[name]} == {SECRET, FIRST_KEY}
     assert {stat.S_IMODE((server.clone() / name).stat().st_mode) for name in (".env", "tidings.env")} == {

@@ -86,6 +86,12 @@ def test_serve_has_the_login_of_the_restore() -> None:
     assert serve["DATABASE_URL"] == restore["TIDINGS_ADMIN_DATABASE_URL"]
 
 
+def test_one_process_has_no_default_command() -> None:
+    """Compose then refuses an installation whose proxy still expects the ports of `run all`."""
+    (command,) = _services("compose.small.yaml")["tidings"]["command"]
+    assert re.fullmatch(r"\$\{TIDINGS_COMMAND:\?[^$}]*8004 and 8005[^$}]*=serve[^$}]*\}", command)
+
+
 def test_each_replica_has_a_port() -> None:
     """Public services have a port on the machine for each container, for a reverse proxy."""
     services = _services("compose.production.yaml")

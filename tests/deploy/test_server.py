@@ -136,8 +136,8 @@ def test_a_release_goes_live_or_is_taken_back(ssh_config, release, server):
     plugin = write_wheel(config / "plugins", "acme", "1", "tidings", "msgspec")
     (config / "plugins/requirements.txt").write_text(f"./{plugin.name}\n")
 
-    def deploy(wheel, patience=TIMEOUT, awaited=""):
-        options = ["--home", home, "--config", config, "--services", "users", "--patience", str(patience)]
+    def deploy(wheel, patience=TIMEOUT, awaited="", service="users"):
+        options = ["--home", home, "--config", config, "--services", service, "--patience", str(patience)]
         restart = f"{sys.executable} {RESTART} {home} {config} {{}} {awaited}"
         command = [ROOT / "deploy/server/deploy", "-F", ssh_config, "server", wheel, *options]
         return subprocess.run([*command, "--restart", restart], capture_output=True, text=True, check=False)
@@ -168,6 +168,12 @@ def test_a_release_goes_live_or_is_taken_back(ssh_config, release, server):
     (config / "tidings.env").write_text(settings.replace("TIDINGS_OPTIONAL", "#"))
     done = deploy(release)
     assert (done.returncode, "lacks TIDINGS_OPTIONAL_SERVICES" in done.stderr) == (1, True), done.stderr
+
+    # And settings with which one process would not start.
+    (config / "tidings.env").write_text(f"{settings}TIDINGS_SMS_URL=http://127.0.0.1:8008\n")
+    done = deploy(release, service="all")
+    assert (done.returncode, "lacks sms" in done.stderr) == (1, True), done.stderr
+    assert "up to date" not in done.stdout
     (config / "tidings.env").write_text(settings)
 
     # The version is the same, and the old process stays healthy.

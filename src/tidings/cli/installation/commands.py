@@ -8,6 +8,7 @@ from pathlib import Path
 import click
 
 from tidings.cli.errors import CannotContinue
+from tidings.cli.installation.addresses import refuse_unlisted_services
 from tidings.cli.installation.copies import copy_secrets
 from tidings.cli.installation.serve_defaults import with_serve_defaults
 from tidings.cli.installation.services import enabled_services
@@ -28,10 +29,13 @@ def services(service: str | None) -> None:
     """List the services of this installation.
 
     They follow from TIDINGS_OPTIONAL_SERVICES. With SERVICE, this prints nothing, and exits with code 1 if
-    that service is turned off.
+    that service is turned off. With `all`, it checks whether one process would run every expected service.
     """
     try:
-        enabled = enabled_services(with_serve_defaults(os.environ))
+        environ = with_serve_defaults(os.environ)
+        enabled = enabled_services(environ)
+        if service == ALL:
+            refuse_unlisted_services(environ)
     except SettingsError as error:
         raise click.UsageError(str(error)) from error  # code 2, because 1 means that it is turned off
     if service is None:

@@ -11,11 +11,22 @@ LIST_VARIABLE = "TIDINGS_OPTIONAL_SERVICES"
 _REMOVALS = {"no-console": "console", "no-intake": "intake", "no-inbox": "inbox"}
 """The entries that turn off a service which runs by default."""
 _FORMER_SWITCHES = {
-    "inbox": "TIDINGS_INBOX_DATABASE_URL",
-    "sms": "TIDINGS_SMS_PROVIDERS_FILE",
-    "outbox": "TIDINGS_OUTBOX_DATABASE_URL",
+    "TIDINGS_INBOX_DATABASE_URL": "inbox",
+    "TIDINGS_SMS_PROVIDERS_FILE": "sms",
+    "TIDINGS_OUTBOX_DATABASE_URL": "outbox",
+    "DOT_ENV_COMPOSE_PROFILES": "inbox",
+    "DOT_ENV_SMS_REPLICAS": "sms",
+    "DOT_ENV_CHAT_REPLICAS": "chat",
+    "DOT_ENV_OUTBOX_REPLICAS": "outbox",
+    "DOT_ENV_OUTBOX": "outbox",
 }
 """Settings that turned their service on in 1.x. If they were ignored, it would stop unnoticed."""
+_REPLACED = {
+    "DOT_ENV_OUTBOX_URLS": "Move its value to TIDINGS_GATEWAY_OUTBOX_URL in tidings.env",
+    "DOT_ENV_TELEGRAM_TOKEN_FILE": "Save that file as secrets/chat_telegram_token, and remove the variable",
+}
+_DOT_ENV = "DOT_ENV_"
+"""With this prefix, deploy/compose/ports.env passes on a variable of Compose's file .env."""
 
 
 def enabled_services(environ: Mapping[str, str]) -> tuple[str, ...]:
@@ -41,13 +52,20 @@ def removed(environ: Mapping[str, str]) -> set[str]:
 
 
 def refuse_former_switches(running: Collection[str], environ: Mapping[str, str]) -> None:
-    """Raise `SettingsError` if a variable sets up a service that is neither `running` nor turned off."""
-    for service, variable in _FORMER_SWITCHES.items():
+    """Raise `SettingsError` if a variable is replaced, or its service is neither `running` nor turned off."""
+    for variable, remedy in _REPLACED.items():
+        if is_set(variable, environ):
+            raise SettingsError(f"{_describe(variable)} has no effect. {remedy}")
+    for variable, service in _FORMER_SWITCHES.items():
         if is_set(variable, environ) and service not in {*running, *removed(environ)}:
             raise SettingsError(
-                f"{variable} is set, but {LIST_VARIABLE} lacks {service}. "
+                f"{_describe(variable)} is set, but {LIST_VARIABLE} lacks {service}. "
                 f"Add {service} to that list, or remove the variable"
             )
+
+
+def _describe(variable: str) -> str:
+    return f"{variable.removeprefix(_DOT_ENV)} in .env" if variable.startswith(_DOT_ENV) else variable
 
 
 def _read_list(environ: Mapping[str, str]) -> set[str]:

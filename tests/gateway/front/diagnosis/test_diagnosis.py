@@ -55,7 +55,7 @@ async def test_services_are_checked(open_gateway):
     found = {(one.area, one.subject): one for one in diagnosis.findings}
     assert "TIDINGS_EMAIL_URL" in found["services", "email"].remedy
     assert "TIDINGS_INTAKE_URL" in found["services", "intake"].remedy
-    assert "only starts it if TIDINGS_INBOX_DATABASE_URL" in found["services", "inbox"].remedy
+    assert "add no-inbox to TIDINGS_OPTIONAL_SERVICES" in found["services", "inbox"].remedy
     for service in ("gateway", "users", "templates"):
         own = found["database", f"schema {service}"]
         assert (own.severity, own.services) == ("ok", [service])
