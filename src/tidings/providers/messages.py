@@ -30,8 +30,8 @@ def _lack_mime(**_options: bool) -> bytes:
 class Email:
     """An email for `to`, `cc` and `bcc`. It has `text`, `html` or both.
 
-    Its texts are final, so a provider only encodes them. An email with non-ASCII letters before an `@` does
-    not reach the plug-in.
+    Its texts are final, so a provider only encodes them. Its `id` is not always that of the notification. An
+    email with non-ASCII letters before an `@` does not reach the plug-in.
     """
 
     id: str

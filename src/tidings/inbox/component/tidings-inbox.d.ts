@@ -116,7 +116,7 @@ export class InboxError extends Error {
 
 /**
  * One user's inbox without a design. It is connected while it has subscribers, and keeps the list up to date
- * between `open` and `close`.
+ * between `open` and `close`. When the last subscriber leaves, it forgets the user.
  */
 export class Inbox {
   constructor(options: InboxOptions);
@@ -144,7 +144,7 @@ export class Inbox {
   retry(): Promise<unknown>;
   /** Set or remove marks of one item. */
   change(id: string, marks: { seen?: boolean; read?: boolean; archived?: boolean }): Promise<void>;
-  /** Mark the items that were on the screen. */
+  /** Mark the items that were on the screen. Do not call it while `document.hidden` is true: it cancels fallbacks. */
   markSeen(ids: Iterable<string>): Promise<void>;
   /** Mark the whole list as read, except notifications that have arrived since it was loaded. */
   markAllRead(): Promise<void>;
@@ -173,7 +173,18 @@ export type TextName =
 /** Own texts, as an object or as JSON. The others stay in the language of the element. */
 export type Texts = Partial<Record<TextName, string>> | string;
 
-/** The element `<tidings-inbox>`. */
+/**
+ * The element `<tidings-inbox>`.
+ *
+ * For `::part`, the list has `bell`, `badge`, `panel`, `header`, `heading`, `read-all`, `settings`, `close`, `tabs`,
+ * `tab`, `filters`, `filter`, `list`, `item`, `unread`, `icon`, `title`, `link`, `body`, `unfold`, `action`,
+ * `pressed`, `details`, `time`, `muted`, `tool`, `notice`, `problem`, `retry` and `more`.
+ *
+ * The preferences have `preferences`, `back`, `section`, `subheading`, `legend`, `hint`, `always`, `switch`,
+ * `frequency`, `all`, `other-newsletters`, `other-channels`, `mute` and `unmute`. `other-channels` contains the
+ * channels for which the user has no address. With a workspace in `topic`, the user can also turn channels and
+ * categories off "Only here", which mutes that prefix.
+ */
 export class TidingsInbox extends HTMLElement {
   /** Replaces the attribute `token-url`. */
   getToken: GetToken | null;
@@ -194,7 +205,9 @@ export type InboxClickEvent = CustomEvent<{
   /** The path for a router, with query and fragment. It is null unless this is a plain click on the own site. */
   path: string | null;
 }>;
+/** Fires as soon as the counts are known, and after each change. */
 export type InboxCountsEvent = CustomEvent<{ unseen: number; unread: number }>;
+/** Fires in each tab for each new message. Of messages that arrive together, only the newest 100 fire it. */
 export type InboxMessageEvent = CustomEvent<{ item: Item }>;
 
 /** The attributes and properties of `<tidings-inbox>` in JSX. */

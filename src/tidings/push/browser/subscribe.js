@@ -40,7 +40,8 @@ export function supported() {
  * @param {string} options.serviceWorkerUrl  the worker, on the site's own origin
  * @param {(subscription: object, replaced: string | null) => Promise<void>} options.register
  *     sends the subscription, as JSON, to the site's own backend; `replaced` is the endpoint of the previous
- *     one, if there was one. This is called on every visit. Its errors are passed on.
+ *     one, if there was one. You can ignore `replaced`, because Tidings removes that device with its next
+ *     push notification. This is called on every visit. Its errors are passed on.
  */
 export async function subscribe({ publicKeyUrl, serviceWorkerUrl, register }) {
   if (!supported()) throw new SubscribeError("unsupported", "This browser takes no pushes on this page");

@@ -33,7 +33,11 @@ _TRIAL = msgspec.json.encode(
 
 
 class FcmConfig(ProviderConfig, frozen=True, kw_only=True, tag="fcm"):
-    """Firebase Cloud Messaging, HTTP v1. Google recommends waiting ten seconds or more for a response."""
+    """Firebase Cloud Messaging, HTTP v1. Google recommends waiting ten seconds or more for a response.
+
+    A device's token is its registration token, or its installation id (`fid`). A single project needs no
+    table: save its key as `push_fcm_credentials.json` in the secrets folder.
+    """
 
     status_page: ClassVar[str | None] = "https://status.firebase.google.com"
 
