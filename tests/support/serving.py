@@ -120,7 +120,7 @@ async def service_process(
     If it fails, its log is shown.
     """
     with tempfile.NamedTemporaryFile() as log:
-        environment = {**os.environ, **_environment(settings)}
+        environment = {**os.environ, **_environment(service, settings)}
         process = ServiceProcess(await start(service, environment, Path(log.name)))
         try:
             # Use one client for all checks, because creating one takes longer than a request.
@@ -150,8 +150,9 @@ async def _answers(process: ServiceProcess, http: httpx.AsyncClient) -> bool:
         return False
 
 
-def _environment(settings: HttpSettings) -> dict[str, str]:
+def _environment(service: str, settings: HttpSettings) -> dict[str, str]:
     given = {name: getattr(settings, name) for name in settings.__struct_fields__}
+    given[f"{service}_retention_days"] = given.pop("retention_days", None)  # it has no shared variable
     return {f"TIDINGS_{name.upper()}": _text(value) for name, value in given.items() if value is not None}
 
 
