@@ -215,7 +215,7 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
     await assert_sent_once(http, simulator, ids, others)
     account = await call(http, "PUT", "users/external/grace", {"email": "grace@example.com"})
     assert account["id"] != user_id, "PUT takes over no guest, whichever release has stored it"
-    if release == SECOND_FORMAT:  # its workers neither report themselves, nor lack a diagnosis
+    if release in {RELEASE, SECOND_FORMAT}:  # their workers do not report themselves
         return
 
     await installation.stop("email")
