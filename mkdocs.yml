@@ -1,6 +1,6 @@
 # The manual as a website: `make docs`. scripts/site/hooks.py adapts the pages, which are written for the repository.
 site_name: Tidings
-site_description: Self-hosted notifications, with proof that none was lost.
+site_description: Self-hosted notifications. Every accepted notification gets a recorded outcome.
 site_url: !ENV [SITE_URL, ""]
 strict: true
 hooks: [scripts/site/hooks.py, scripts/site/check.py]
@@ -86,7 +86,9 @@ nav:
   - Guides:
       - Send:
           - sending.md
+          - cancelling.md
           - templates.md
+          - template-language.md
           - scheduling.md
           - topics.md
           - digests.md
@@ -95,41 +97,46 @@ nav:
           - smtp.md
       - Users:
           - users.md
+          - personal-data.md
           - preferences.md
           - importing.md
           - audiences.md
           - broadcasts.md
       - Channels:
           - email.md
+          - email-providers.md
+          - mail-servers.md
+          - bounces.md
           - inbox.md
           - push.md
           - web-push.md
           - sms.md
+          - sms-gateways.md
           - chat.md
           - own-provider.md
       - Track:
           - tracking.md
           - not-delivered.md
           - callbacks.md
-          - dead-letters.md
-          - results.md
           - console.md
   - Operate:
-      - operating.md
-      - administration.md
-      - monitoring.md
-      - doctor.md
-      - backup.md
-      - Upgrading:
+      - Deploy:
+          - operating.md
+          - compose.md
+          - systemd.md
+          - kubernetes.md
+          - backing-services.md
+      - Run:
+          - access.md
+          - monitoring.md
+          - doctor.md
+          - runbooks.md
+          - backup.md
           - upgrading.md
-          - To 1.4: upgrading/1.4.md
-          - To 1.3: upgrading/1.3.md
-          - To 1.2: upgrading/1.2.md
-          - To 1.1: upgrading/1.1.md
-          - From a build before 1.0: upgrading/before-1-0.md
-      - runbooks.md
-      - proof.md
-      - performance.md
+      - Evidence:
+          - proof.md
+          - performance.md
+          - tested.md
   - Reference:
       - HTTP API:
           - Overview: reference/api/README.md
@@ -142,95 +149,15 @@ nav:
           - Administration API: reference/api/administration.md
           - Types: reference/api/types.md
       - Lists:
-          - Commands: reference/commands.md
-          - Settings: reference/settings.md
-          - Limits: reference/limits.md
+          - reference/commands.md
+          - reference/settings.md
+          - reference/providers.md
+          - limits.md
           - errors.md
-          - Warnings: reference/warnings.md
-          - States and reasons: reference/states.md
-      - Clients:
-          - Both clients: reference/clients.md
-          - Python client: reference/python.md
-          - Django backends: reference/django.md
-          - Whole API in Python: reference/python-whole-api.md
-          - TypeScript client: reference/typescript.md
-      - Send:
-          - Content and channels: reference/sending.md
-          - Recipients: reference/recipients.md
-          - Idempotency: reference/idempotency.md
-          - Batches: reference/batches.md
-          - Cancelling: reference/cancelling.md
-          - Replacing: reference/replacing.md
-          - Managing templates: reference/templates.md
-          - Template language: reference/template-language.md
-          - Schedules: reference/scheduling.md
-          - Topics: reference/topics.md
-          - Digests: reference/digests.md
-          - Changes while waiting: reference/waiting.md
-          - Senders: reference/senders.md
-          - Outbox: reference/outbox.md
-          - SMTP intake: reference/smtp.md
-      - Users:
-          - Identity and addresses: reference/users.md
-          - Rules of preferences: reference/preferences.md
-          - Importing: reference/importing.md
-          - Audiences: reference/audiences.md
-          - Broadcasts: reference/broadcasts.md
-          - Drafts of broadcasts: reference/broadcast-drafts.md
-          - Merging users: reference/merging.md
-          - Erasure: reference/erasure.md
-      - Channels:
-          - Email providers: reference/email.md
-          - Microsoft 365: reference/microsoft-365.md
-          - Postfix and Exim: reference/own-mail-server.md
-          - Provider defaults: reference/provider-defaults.md
-          - Copies and headers: reference/email-messages.md
-          - Bounces and complaints: reference/bounces.md
-          - Reports of SMTP relays: reference/relay-reports.md
-          - Verifying a provider: reference/verify.md
-          - Inbox and bell: reference/inbox.md
-          - Push: reference/push.md
-          - Web Push: reference/web-push.md
-          - SMS: reference/sms.md
-          - SMS gateways: reference/sms-gateways.md
-          - Chat: reference/chat.md
-          - Plug-ins: reference/plugins.md
-          - Simulator: reference/simulator.md
-      - Track:
-          - Finding notifications: reference/search.md
-          - Explanations and dry runs: reference/explain.md
-          - Sending again: reference/send-again.md
-          - Callbacks: reference/callbacks.md
-          - Event streams: reference/event-streams.md
-          - Results: reference/results.md
-          - Statistics: reference/statistics.md
-          - Console: reference/console.md
-      - Install:
-          - Containers: reference/containers.md
-          - systemd: reference/systemd.md
-          - Kubernetes: reference/kubernetes.md
-          - By hand: reference/by-hand.md
-          - tidings up: reference/tidings-up.md
-          - Optional services: reference/optional-services.md
-          - PostgreSQL: reference/postgresql.md
-          - Redis and Valkey: reference/redis.md
-          - RabbitMQ: reference/rabbitmq.md
-          - TLS and proxies: reference/tls.md
-      - Access:
-          - API keys and roles: reference/api-keys.md
-          - OpenID sign-in: reference/openid.md
-          - Rate limits: reference/rate-limits.md
-          - Audit log: reference/audit-log.md
-          - Secrets: reference/secrets.md
-      - Operate:
-          - Checks at the start: reference/start-checks.md
-          - Doctor: reference/doctor.md
-          - Metrics: reference/metrics.md
-          - Retention: reference/retention.md
-          - Restoring: reference/restore.md
-          - What was tested: reference/tested.md
-          - Proof: reference/proof.md
-          - Benchmarks: reference/benchmarks.md
+          - reference/warnings.md
+          - states.md
+          - reference/audit-actions.md
+          - reference/plugins.md
   - Project:
       - ARCHITECTURE.md
       - Presentation: presentation/index.html
@@ -244,16 +171,9 @@ nav:
           - contributing/model.md
           - contributing/releases.md
       - Design:
-          - Overview: design/README.md
           - Foundations: design/foundations.md
           - Accepting: design/accepting.md
           - Queues: design/queues.md
           - Delivery: design/delivery.md
-          - Channels: design/channels.md
           - Users and templates: design/users-and-templates.md
-          - Scheduling: design/scheduling.md
-          - Digests: design/digests.md
-          - Outbox: design/outbox.md
-          - Storage: design/storage.md
-          - Security: design/security.md
-          - Operation: design/operation.md
+          - Storage and security: design/storage-and-security.md

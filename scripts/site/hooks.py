@@ -42,12 +42,6 @@ ADDED = {
 BOOSTS = {
     "reference": 0.65,
     "reference/settings.md": 0.85,
-    "upgrading/before-1-0.md": 0.3,
-    "upgrading/1.1.md": 0.45,
-    "upgrading/1.2.md": 0.65,
-    "upgrading/1.3.md": 0.65,
-    "upgrading/1.4.md": 0.65,
-    "reference/send-again.md": 0.6,
     "reference/plugins.md": 0.15,
     "reference/api": 0.6,
     "reference/api/types.md": 0.15,

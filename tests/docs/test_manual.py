@@ -23,7 +23,6 @@ def test_table_of_contents():
     listed = {title: re.findall(r"\]\((.+?)\)", cell) for title, cell in rows if title != "Reference"}
     tabs = {title: entries for tab in yaml.safe_load(NAVIGATION) for title, entries in tab.items()}
     groups = dict(group for tab in ("Start", "Guides", "Operate") for group in _groups(tab, tabs[tab]))
-    groups["Operate"] += groups.pop("Upgrading")
     assert listed == groups
 
 
