@@ -1,11 +1,14 @@
-"""Links, diagrams and paths in the Markdown files are valid."""
+"""Links, diagrams and paths in the Markdown files are valid, and so are the product's links to them."""
 
 import re
+import subprocess
 from pathlib import Path
 
 import pytest
 
 from docs.markdown import ROOT, anchors, blocks, links, pages
+from support.programs import require_program
+from tidings.kit.diagnosis.findings import Area
 
 PAGES = [pytest.param(page, id=str(page.relative_to(ROOT))) for page in pages()]
 BRACKETS = {"(": ")", "[": "]", "{": "}"}
@@ -14,13 +17,8 @@ BRACKETS = {"(": ")", "[": "]", "{": "}"}
 @pytest.mark.parametrize("page", PAGES)
 def test_links(page: Path) -> None:
     """Every link to a file or heading of the repository leads to one."""
-    broken = []
-    for link in links(page):
-        path, _, anchor = link.partition("#")
-        target = (page.parent / path).resolve() if path else page
-        if not target.exists() or (anchor and anchor not in anchors(target)):
-            broken.append(link)
-    assert broken == []
+    named = [page.name + link if link.startswith("#") else link for link in links(page)]
+    assert [link for link in named if not _exists(link, page.parent)] == []
 
 
 @pytest.mark.parametrize("page", PAGES)
@@ -40,6 +38,19 @@ def test_paths(page: Path) -> None:
     assert [path for path in named if not (ROOT / path).exists()] == []
 
 
+def test_addresses_in_the_product() -> None:
+    """Every page and heading of the manual that a message, an alert or a comment names exists."""
+    address = r"docs/[a-z0-9/-]+\.md(#[a-z0-9_-]+)?"
+    search = [require_program("git"), "grep", "-IoE", address, "src", "clients", "deploy", "compose*.yaml"]
+    found = subprocess.run(search, cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
+    assert [line for line in found if not _exists(line.partition(":")[2], ROOT)] == []
+
+
+def test_addresses_of_findings() -> None:
+    """The doctor's page has a heading for each area, to which the findings of that area link."""
+    assert [area for area in Area if not _exists(f"docs/doctor.md#{area}", ROOT)] == []
+
+
 def test_folders():
     """The map of the source names every folder of every service."""
     page = (ROOT / "docs/contributing/source.md").read_text("utf-8")
@@ -53,6 +64,12 @@ def test_folders():
         and any(one.name != "__pycache__" for one in folder.iterdir())
     }
     assert [name for name in sorted(folders) if f"`{name}`" not in page] == []
+
+
+def _exists(link: str, folder: Path) -> bool:
+    path, _, anchor = link.partition("#")
+    target = (folder / path).resolve()
+    return target.exists() and (not anchor or anchor in anchors(target))
 
 
 def _unbalanced(text: str) -> str:
