@@ -1,6 +1,6 @@
 apiVersion: v2
 name: tidings
-description: Self-hosted notifications, with proof that none was lost.
+description: Self-hosted notifications. Every accepted notification gets a recorded outcome.
 type: application
 version: 1.4.0
 appVersion: 1.4.0
