@@ -40,6 +40,7 @@ ADDED = {
 }
 """The files of the site that are not in docs/, with their paths in the repository."""
 BOOSTS = {
+    "sending.md": 1.15,
     "reference": 0.65,
     "reference/settings.md": 0.85,
     "reference/plugins.md": 0.15,
