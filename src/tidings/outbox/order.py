@@ -1,8 +1,8 @@
 """Decides which due rows are sent next.
 
 The table has no column for the priority, and reading it from all due rows would unpack every waiting
-request. So a claim reads only the newest ones.
-If there may be more, it writes their ranks into `check_at`, so that the index lists them by priority.
+request. So a claim reads only the newest ones. If there may be more, it writes their ranks into
+`check_at`, so that the index lists them by priority.
 """
 
 from collections.abc import Sequence

@@ -1,4 +1,7 @@
-"""Finds the rows whose change the application's constraints and triggers refuse."""
+"""Finds the rows whose change the application's constraints and triggers refuse.
+
+A refused change is repeated for each half of its rows, so that one row never holds up the others.
+"""
 
 import random
 from collections import defaultdict

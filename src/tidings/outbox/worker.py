@@ -1,8 +1,7 @@
 """Sends due rows, and writes their outcomes back.
 
 One transaction claims rows and commits `sending`, one call sends them, and one statement records the
-results. No lock is held during the call, so the application never waits for Tidings. A row only becomes
-`waiting` again if the gateway has certainly not accepted it.
+results. No lock is held during the call, so the application never waits for Tidings.
 
 Idempotency keys expire. So a row is first looked up by its `request_id` if it was claimed before, or is so
 old that a restore may have removed its claim. Outcomes are polled, because the event stream would need a

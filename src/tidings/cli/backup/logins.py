@@ -1,4 +1,7 @@
-"""Chooses the database roles of a restored installation. No existing role gets another password."""
+"""Chooses the database roles of a restored installation. No existing role gets another password.
+
+Another installation on the same server may still use such a role.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

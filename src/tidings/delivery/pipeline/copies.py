@@ -4,6 +4,9 @@ The ledger's record of the message lists them. Each is then a send with its own 
 
 Copies are also sent in this way if the email has links that act for its user. Otherwise the reader of a
 copy could unsubscribe the main recipient.
+
+A copy is not a notification of its own, because that would store its reader as a user, and change the
+response, the limits and the statistics of its request.
 """
 
 from collections.abc import Container, Iterator, Mapping

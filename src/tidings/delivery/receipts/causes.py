@@ -1,4 +1,8 @@
-"""Finds the cause of an email's bounce or complaint, which decides what its suppression stops."""
+"""Finds the cause of an email's bounce or complaint, which decides what its suppression stops.
+
+Complaints are rare and can come after weeks, so asking the gateway for their category costs less than a
+record of each send in Redis.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable

@@ -2,6 +2,8 @@
 
 Without Redis, every receipt counts as new. This is harmless, because applying a receipt twice changes
 nothing. But soft bounces are not counted, and presumed dead addresses are not cleared.
+
+Seven days are longer than any provider's signature is accepted, so a replayed webhook is recognised.
 """
 
 import asyncio

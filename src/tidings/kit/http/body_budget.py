@@ -1,4 +1,7 @@
-"""Limits the memory for all bodies of callers without a credential together."""
+"""Limits the memory for all bodies of callers without a credential together.
+
+Anyone can post a webhook, and its signature can only be checked after its whole body has arrived.
+"""
 
 from statistics import fmean
 from typing import Protocol

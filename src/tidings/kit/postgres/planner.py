@@ -4,9 +4,9 @@ A statement must be able to run without the steps that its settings turn off. Ot
 add a huge cost to all its plans, which then seem equal, and may choose one that reads a whole table.
 
 Statistics can be a minute old, and an import may have filled a table since. Before you use a setting, try a
-`lateral` subquery with a `limit` or `offset 0`, which gives one look-up for each row.
-You can also write `column = any(array[value])` and put that column first in `order by`. Only an index that
-begins with the column has this order. Show the need for a setting in a test file named `*plans*`.
+`lateral` subquery with a `limit` or `offset 0`, which gives one look-up for each row. You can also write
+`column = any(array[value])` and put that column first in `order by`. Only an index that begins with the
+column has this order. Show the need for a setting in a test file named `*plans*`.
 """
 
 from collections.abc import AsyncIterator

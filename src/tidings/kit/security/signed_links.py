@@ -1,6 +1,8 @@
 """Signed tokens for links that work without a login. Each allows one action and cannot be guessed.
 
 They do not expire: a recipient may follow the link in an email years later.
+
+No row is stored for a link, so a single link cannot be revoked.
 """
 
 import hmac

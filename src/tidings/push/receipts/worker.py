@@ -5,6 +5,8 @@ the meaning of `sent` if they are called directly. After a negative one, it is `
 has it.
 
 A ticket waits for its receipt in the broker, so this service needs no table, and a restart loses none.
+
+The state is never `delivered`, because that would cancel a fallback although the push may not have arrived.
 """
 
 import asyncio

@@ -2,6 +2,8 @@
 
 A complaint about an optional category stops no required one. Otherwise a customer who books years later
 would miss every receipt without knowing why.
+
+An imported bounce stops no required category either, because it may be years old and never expires.
 """
 
 from collections.abc import Callable, Collection

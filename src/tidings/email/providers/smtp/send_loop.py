@@ -2,6 +2,8 @@
 
 The body of a bulk email and the envelope of the next one go out in one write (RFC 2920), so an email takes
 one round trip. One call of `record_and_claim` then records the response and claims the next email.
+
+After `DATA`, only closing the connection stops an email, so a cancelled email costs a connection.
 """
 
 import asyncio

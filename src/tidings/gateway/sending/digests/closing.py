@@ -2,6 +2,8 @@
 
 During quiet hours, the events stay in the table until those hours end. A digest that waited in the broker
 would be out of reach of mutes, cancels and reads all night.
+
+Without the user service, no digest is closed, because only that service knows the mutes and addresses.
 """
 
 from collections import defaultdict
