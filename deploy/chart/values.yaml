@@ -34,7 +34,9 @@ secrets:
   existing: ""
   # Or the values themselves, by key. The chart creates a Secret from them.
   values: {}
-  # If you list keys of the existing Secret, pods get no others.
+  # If you list keys of the existing Secret, pods get no others, and need no init container. A listed key that does not
+  # begin with a service's name goes to every pod. But the console, the intake and the outbox relay never get
+  # service_secret, broker_url or cache_url.
   keys: []
 
 # Any of inbox, sms, chat and outbox. Their pages in docs/ name the secrets that they need.
@@ -86,7 +88,7 @@ sms:
   # The countries of your users, such as [GB, IE], unless sms_providers.toml lists them. Norway needs quotes: "NO"
   countries: []
 
-# How long current work may take to finish when a pod stops
+# How long current work may take to finish when a pod stops. Kubernetes waits three times as long, plus 15 seconds.
 shutdownSeconds: 20
 
 # Pods run with the user and group id 10001. true: the cluster assigns the ids, which OpenShift requires.

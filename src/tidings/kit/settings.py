@@ -117,7 +117,13 @@ class HttpSettings(LogSettings, frozen=True, kw_only=True):
     ] = "127.0.0.1"
     port: Port
     shutdown_seconds: Annotated[
-        float, about("how long current work may take to finish when the service stops", "20", ge=0)
+        float,
+        about(
+            "how long current work may take to finish when the service stops; `tidings serve` and "
+            "`tidings run all` can take 1.35 times as long",
+            "20",
+            ge=0,
+        ),
     ] = 20.0
     slow_client_seconds: Annotated[
         float,

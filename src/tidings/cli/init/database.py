@@ -87,7 +87,8 @@ async def database(
     """Create a database role and a schema for each service.
 
     The services are gateway, users, templates and inbox. Each role can only access its own schema. The
-    database URLs for the services are written to the folder.
+    database URLs for the services are written to the folder. The command changes nothing that Tidings did not
+    create. It sends hashes of the passwords, so a password policy, such as that of Cloud SQL, does not apply.
     """
     setup = DatabaseInit(
         SecretsFolder(root), database, prefix=prefix, broker=broker, new_passwords=new_passwords

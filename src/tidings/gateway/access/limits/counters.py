@@ -25,6 +25,7 @@ COOLDOWN_SECONDS = 1.0
 COUNT_BATCH_SIZE = 100
 """Number of requests in one round trip. The script then blocks Redis for about a millisecond."""
 PREFIX = "gateway:limits:"
+"""In a cluster, all limits share one slot. They do not apply while it moves, so move it at a quiet time."""
 
 UNCHECKED = Counter(
     "tidings_limits_unchecked_total",
