@@ -105,8 +105,6 @@ async def test_relay_does_not_stop_unnoticed(command):
         ("CHAT_REPLICAS", "Add chat"),
         ("OUTBOX_REPLICAS", "Add outbox"),
         ("OUTBOX", "Add outbox"),
-        ("OUTBOX_URLS", "TIDINGS_GATEWAY_OUTBOX_URL"),
-        ("TELEGRAM_TOKEN_FILE", "secrets/chat_telegram_token"),
     ],
 )
 def test_former_switch_of_compose_stops_the_start(start, switch, remedy):
@@ -115,8 +113,18 @@ def test_former_switch_of_compose_stops_the_start(start, switch, remedy):
     with pytest.raises(SettingsError, match=rf"^{switch} in \.env .*{remedy}"):
         start({LIST: "none", variable: "1"})
     assert start({LIST: "none", variable: ""})
-    if remedy.startswith("Add"):
-        assert start({LIST: remedy.removeprefix("Add "), variable: "1"})
+    assert start({LIST: remedy.removeprefix("Add "), variable: "1"})
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [("OUTBOX_URLS", "TIDINGS_GATEWAY_OUTBOX_URL"), ("TELEGRAM_TOKEN_FILE", "secrets/chat_telegram_token")],
+)
+async def test_replaced_variable_of_compose_stops_the_start(old, new):
+    """The error names the replacement."""
+    ((variable, text),) = re.findall(rf"(\w+)=.*\$\{{{old}:\+([^}}]+)", COMPOSE_SETTINGS.read_text())
+    code, shown = await run_command("run", "all", env={variable: text})
+    assert (code, old in shown, new in shown) == (2, True, True), shown
 
 
 async def test_check_of_one_process():

@@ -15,18 +15,14 @@ _FORMER_SWITCHES = {
     "TIDINGS_SMS_PROVIDERS_FILE": "sms",
     "TIDINGS_OUTBOX_DATABASE_URL": "outbox",
     "DOT_ENV_COMPOSE_PROFILES": "inbox",
-    "DOT_ENV_SMS_REPLICAS": "sms",
-    "DOT_ENV_CHAT_REPLICAS": "chat",
-    "DOT_ENV_OUTBOX_REPLICAS": "outbox",
     "DOT_ENV_OUTBOX": "outbox",
+    **{f"DOT_ENV_{service.upper()}_REPLICAS": service for service in OPTIONAL_SERVICES},
 }
 """Settings that turned their service on in 1.x. If they were ignored, it would stop unnoticed."""
-_REPLACED = {
-    "DOT_ENV_OUTBOX_URLS": "Move its value to TIDINGS_GATEWAY_OUTBOX_URL in tidings.env",
-    "DOT_ENV_TELEGRAM_TOKEN_FILE": "Save that file as secrets/chat_telegram_token, and remove the variable",
-}
 _DOT_ENV = "DOT_ENV_"
 """With this prefix, deploy/compose/ports.env passes on a variable of Compose's file .env."""
+_REMEDIES = "DOT_ENV_REMEDIES"
+"""ports.env also writes here what replaces a variable that is gone."""
 
 
 def enabled_services(environ: Mapping[str, str]) -> tuple[str, ...]:
@@ -53,9 +49,8 @@ def removed(environ: Mapping[str, str]) -> set[str]:
 
 def refuse_former_switches(running: Collection[str], environ: Mapping[str, str]) -> None:
     """Raise `SettingsError` if a variable is replaced, or its service is neither `running` nor turned off."""
-    for variable, remedy in _REPLACED.items():
-        if is_set(variable, environ):
-            raise SettingsError(f"{_describe(variable)} has no effect. {remedy}")
+    if remedies := environ.get(_REMEDIES):
+        raise SettingsError(f"The file .env has variables that have no effect. {remedies}")
     for variable, service in _FORMER_SWITCHES.items():
         if is_set(variable, environ) and service not in {*running, *removed(environ)}:
             raise SettingsError(
