@@ -15,7 +15,7 @@ server also holds the data of the other systems.
 
 Each request names a different stored user by the caller's own id, address and name, as an application does.
 Each system would store a new or changed user, but the run has none. No system signs its emails. Tidings
-logs each request, as it does by default, and the peers log only warnings.
+logs each request, as it does by default, and the peers log only warnings. Its rate limits are raised.
 
 At full load, every system has the same 32 connections of the same client. PostgreSQL always waits for the
 disk at each commit. Each peer has as many processes as make it fastest on two cores.

@@ -102,7 +102,7 @@ async def test_string_that_doubles_with_each_value(renderer: BoundedRenderer, ma
     few = await renderer.render(RenderedEmail, template, {"items": [1, 2]}, (), {})
     assert few is not None
     assert few.text == "4"
-    with pytest.raises(RenderError, match="it takes too much memory"):
+    with pytest.raises(RenderError, match=r"it takes too much memory \(the limit is 256 MiB\)"):
         await renderer.render(RenderedEmail, template, {"items": [1] * 60}, (), {})
 
 

@@ -34,12 +34,17 @@ Scopes = Annotated[list[Scope], Meta(min_length=1, max_length=50)]
 SmtpCategory = Annotated[
     Slug,
     Meta(
-        description="Category of emails over SMTP without the header `X-Tidings-Category`",
+        description="Category of emails over SMTP without the header `X-Tidings-Category`. You cannot "
+        "change it later",
         examples=["alerts"],
     ),
 ]
 SmtpPriority = Annotated[
-    Priority, Meta(description="Priority of emails over SMTP without the header `X-Tidings-Priority`")
+    Priority,
+    Meta(
+        description="Priority of emails over SMTP without the header `X-Tidings-Priority`. You cannot "
+        "change it later"
+    ),
 ]
 SmtpConfidential = Annotated[
     bool, Meta(description="All emails over SMTP are `confidential`, whatever their headers say")

@@ -35,7 +35,16 @@ class ChannelSettings(HttpSettings, frozen=True, kw_only=True):
         ),
     ] = None
     retry_delays: RetryDelays = RETRY_DELAYS
-    max_attempts: Annotated[int, about("attempts before a dead letter", "8", ge=1, le=100)] = 8
+    max_attempts: Annotated[
+        int,
+        about(
+            "attempts before a dead letter; each worker needs five failures to notice a provider's outage, "
+            "and all can hit one notification, so allow more if you have several workers",
+            "8",
+            ge=1,
+            le=100,
+        ),
+    ] = 8
     concurrency: Annotated[
         int,
         about(

@@ -183,7 +183,8 @@ def _profile_template(template: CompiledTemplate, channel: Channel) -> _RenderPr
 
 
 def _build_limit_fault(error: LimitExceeded) -> Fault:
-    return Fault(path="$.content", message=f"the template takes too many resources: {error}")
+    cause = LIMITS.explain(error.cause)
+    return Fault(path="$.content", message=f"the template takes too many resources: {cause}")
 
 
 @cache

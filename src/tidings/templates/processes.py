@@ -27,8 +27,8 @@ class TemplateProcesses:
             return await self._pool.run(function, *args, **kwargs)
         except LimitExceeded as error:
             raise Unprocessable(
-                f"The template takes too many resources: {error}. Make it shorter, or use fewer nested "
-                "blocks and loops",
+                f"The template takes too many resources: {LIMITS.explain(error.cause)}. Make it shorter, or "
+                "use fewer nested blocks and loops",
                 code="template_too_costly",
             ) from error
 

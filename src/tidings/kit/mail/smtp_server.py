@@ -66,7 +66,8 @@ class BoundedSmtp(SMTP):
         try:
             if self._connections.too_many:
                 self.rejected()
-                await self.push("421 4.3.2 Too many connections, try again later")
+                most = self._connections.most
+                await self.push(f"421 4.3.2 Too many connections, the limit is {most}. Try again later")
             await super()._handle_client()
         except asyncio.IncompleteReadError, ConnectionError:  # also in a PROXY header, or a reply
             self.close()

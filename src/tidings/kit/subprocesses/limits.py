@@ -36,6 +36,16 @@ class ProcessLimits(msgspec.Struct, frozen=True, kw_only=True):
     memory: int
     expendable: bool = False
 
+    def explain(self, cause: Cause) -> str:
+        """Why a call was stopped, with the limit that it exceeded."""
+        match cause:
+            case Cause.TIME:
+                return f"{cause} (the limit is {self.seconds:g} s of CPU time)"
+            case Cause.MEMORY:
+                return f"{cause} (the limit is {self.memory // 1024**2} MiB)"
+            case Cause.DEPTH:
+                return cause
+
 
 def cause_of(number: int) -> Cause:
     """The limit that a process exceeded, by the signal that ended it."""

@@ -158,7 +158,7 @@ def prove(
     This starts a separate installation, sends notifications, kills every process repeatedly, makes the
     receiving servers fail, and waits until all notifications are finished. Then it compares the API's
     responses, the recorded states, and the messages that arrived. It only uses its own data, and removes it
-    at the end.
+    at the end. It does not kill servers that you name with --database, --broker or --cache.
 
     \b
     Exit codes:

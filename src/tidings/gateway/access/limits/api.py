@@ -40,7 +40,16 @@ routes = Routes("/v1/limits", guards=[authenticated], tags=["limits"])
 async def read_limits(
     request: Request[Principal, None, State], limits: NamedDependency[CallerLimits]
 ) -> Limits:
-    """Returns your credential's limits and what is left of them. This request counts too."""
+    """Returns your credential's limits and what is left of them. This request counts too.
+
+    Responses also have the headers `RateLimit-Policy` and `RateLimit` (draft-ietf-httpapi-ratelimit-headers),
+    such as `"requests";q=50000;w=10` and `"requests";r=49998;t=4`. `q` is the quota in a window of `w`
+    seconds, `r` is what is left, and `t` is the number of seconds until the window ends.
+
+    A request counts one notification for each recipient and channel, also for a fallback and in required
+    categories. A rejected or repeated request counts none. Schedules and access tokens count for their API
+    key. Test keys have the same limits, and gateways with the same Redis share the counts.
+    """
     usage = usage_of(request)
     await usage.read_limits()
     every = (*limits.policies.request, *limits.policies.notification)

@@ -88,7 +88,11 @@ async def follow_notification(
     *,
     follow: Follow = False,
 ) -> Stream:
-    """Streams each past and new step as server-sent events, until the notification has finished."""
+    """Streams each past and new step as server-sent events, until the notification has finished.
+
+    Each is an event `step`, and the last event is `settled`. Steps can arrive out of order, but the
+    notification's timeline has the right order.
+    """
     cursor = parse_timeline_cursor(last_event_id)
     known = NOTIFICATION.id_of(notification_id)
     timeline = await steps.read_timeline(known, after=cursor.number)
@@ -130,7 +134,11 @@ async def follow_notifications(
     topic: TopicName = None,
     digest_id: DigestId = None,
 ) -> Stream:
-    """Streams each new step of the notifications that match all filters, as server-sent events."""
+    """Streams each new step of the notifications that match all filters, as server-sent events.
+
+    After the event `open`, each report of a worker or provider is one event `step`. `accepted` and `queued`
+    are not included. A comment line at least every 15 s shows that the connection is alive.
+    """
     position = parse_feed_position(last_event_id)
     wanted_users = await _resolve_user_filter(user_id, user_ids) if user_id else []
     asked: dict[str, Any] = {

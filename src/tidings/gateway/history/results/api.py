@@ -107,6 +107,11 @@ async def read_results(
 
     A late bounce or complaint counts in the hour in which its notification was accepted. Only whole hours are
     counted. The default is the last 24 hours, or with `broadcast_id` the whole time of the broadcast.
+
+    A repeat or a replay is another notification, and its original stays `failed`. In a broadcast, it replaces
+    an original that was not sent. An unsubscription stays counted if the recipient undoes it. Changes in the
+    preference centre or at a provider are not counted. Results contain no users or addresses, so they outlast
+    their notifications and erasures.
     """
     broadcast_id = wanted.filters.get(ResultSplit.BROADCAST_ID)
     if broadcast_id and since is None and until is None:

@@ -70,6 +70,9 @@ async def search_subjects(
     Secret values and confidential content are never searched, and text messages only if you may read them.
     One request reads the newest 10,000 attempts, or 1,000 notifications with a `filter` or a test key.
     Continue with `next_cursor` until it is null.
+
+    A notification is only found after a worker has rendered it. Quotation marks are ignored, and so is a
+    prefix such as `Re:` or `Fwd:`.
     """
     since, until = validate_time_range(data.filter.since, data.filter.until)
     return await search_store.by_subject(

@@ -37,7 +37,9 @@ TEXT = r"^[^\x00]{1,255}(?!\n)$"
 User = Annotated[
     str | None,
     QueryParameter(
-        pattern=TEXT, description="Only notifications to the user with this `id`, `external_id` or address"
+        pattern=TEXT,
+        description="Only notifications to the user with this `id`, `external_id` or address. In a URL, "
+        "write `+` as `%2B`",
     ),
 ]
 States = Annotated[

@@ -137,7 +137,9 @@ routes.add_dry_run(
     DRY_RUN_ANSWER,
     name="dryRunNotification",
     summary="Try a notification without sending it",
-    text="Lists every decision about a request, including those that would reject it.",
+    text="Lists every decision about a request, including those that would reject it. Nothing is stored, and "
+    "attachments are not downloaded. Only 100 recipients are checked. A real send may use another provider "
+    "than the one that the last step names.",
 )
 
 

@@ -191,7 +191,7 @@ async def replay_dead_letter(
 async def discard_dead_letters(
     wanted: Filter, dead_letters: Letters, request: AuthenticatedRequest, *, everything: Everything = False
 ) -> Discarded:
-    """Deletes the dead letters that match all filters. Their notifications remain as `dead_lettered`."""
+    """Deletes the dead letters that match all filters. Their notifications stay, and keep their state."""
     if not (is_narrow(wanted) or everything):
         raise Unprocessable(
             "Without a filter, this would delete every dead letter. If you want that, add everything=true",

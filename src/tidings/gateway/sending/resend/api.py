@@ -64,7 +64,11 @@ routes = Routes(
 async def read_notification_content(
     notification_id: IdInPath, request: AuthenticatedRequest, resender: Resending
 ) -> NotificationContent:
-    """Renders the content again from the variables and the template version, as the worker does."""
+    """Renders the content again from the variables and the template version, as the worker does.
+
+    It uses the user's current name and language. Attachments are only listed, and dots stand for secret
+    values. The provider may have added headers or changed links.
+    """
     return await resender.content(notification_id, request.user)
 
 
@@ -92,6 +96,9 @@ async def repeat_notification(
 
     It gets the edits that were saved in its dead letter. With an `Idempotency-Key`, it is safe to send the
     request again.
+
+    It uses the original's version of the template, or the newest one if the original failed. It is never held
+    for a digest. If you repeat an item of a digest and also replay the digest, the user gets the item twice.
     """
     wanted = data or NewRepeat()
     repeated = await resender.repeat(notification_id, wanted, request.user, usage_of(request))

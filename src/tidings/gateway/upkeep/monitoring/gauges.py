@@ -49,7 +49,11 @@ COMPLAINTS = Gauge(
     "Share of the last day's notifications that were reported as spam, from three complaints",
     ["split", "name"],
 )
-MESSAGES = Gauge("tidings_queue_messages", "Messages in a queue that wait for a consumer", ["queue"])
+MESSAGES = Gauge(
+    "tidings_queue_messages",
+    "Messages in a queue that wait for a consumer. RabbitMQ counts a bundle of notifications as one",
+    ["queue"],
+)
 CONSUMERS = Gauge("tidings_queue_consumers", "Consumers of a queue", ["queue"])
 
 for _route in ("/v1/notifications", "/v1/notifications/batch"):
