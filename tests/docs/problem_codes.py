@@ -98,7 +98,10 @@ def _codes_of_table(table: ast.expr) -> Iterator[tuple[str, int]]:
 
 
 def _default_code(kind: ast.ClassDef) -> str | None:
+    """The default of the parameter `code`, or the fixed code that the class passes to its base."""
     for node in ast.walk(kind):
+        if isinstance(node, ast.keyword) and node.arg == "code" and isinstance(node.value, ast.Constant):
+            return str(node.value.value)
         if isinstance(node, ast.FunctionDef) and node.name == "__init__":
             named = zip(node.args.kwonlyargs, node.args.kw_defaults, strict=True)
             defaults = {argument.arg: default for argument, default in named}
