@@ -12,6 +12,10 @@ NOTES = {
     "`filter`, `digests` or `followers`. `detail` has the first 20 request ids, or the filter.",
     "notification.repeated": "`detail` names the new notification.",
     "inbox_messages.withdrawn": "One request can add several entries.",
+    "inbox_messages.marked": "An API key marked a topic. The subject is the user.",
+    "partition.dropped": "`detail` estimates the week's `notifications`, and counts those that were `kept`.",
+    "suppression.extended": "The address was named again.",
+    "template.deleted": "Tidings also deletes the hidden templates of broadcasts.",
     "broadcast.paused": "`because` says why.",
     "broadcast_draft.edited": "Only recorded if another API key or colleague saved the draft last.",
     "user.replaced": "Only in entries of earlier releases.",
@@ -30,7 +34,8 @@ _OPENING = """\
 # Audit actions
 
 Each entry of the [audit log](../access.md#audit-log) has an `actor`, an `action` and a `subject`, which is
-usually the id of the changed object. Requests that change nothing create no entry.
+usually the id of the changed object. Requests that change nothing create no entry. Entries
+contain no secrets or personal data.
 
 | `actor` | Stands for |
 |---|---|
