@@ -129,7 +129,6 @@ def test_new_image_checks_the_settings_first(server, start, process):
     ("file", "line", "replacement"),
     [
         ("tidings.env", f"{LIST}=inbox\nTIDINGS_USERS_URL=http://127.0.0.1:8001", "TIDINGS_USERS_URL"),
-        ("tidings.env", f"{LIST}=inbox\nTIDINGS_RETENTION_DAYS=0", "TIDINGS_GATEWAY_RETENTION_DAYS"),
         ("tidings.env", f"#{LIST}=inbox", f"lacks {LIST}"),
     ],
 )

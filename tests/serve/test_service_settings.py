@@ -69,16 +69,6 @@ def test_names_that_mean_something_else(service, name, value):
 KEEPERS = ("gateway", "inbox", "users")
 
 
-@pytest.mark.parametrize("days", ["7", "0"])
-@pytest.mark.parametrize("service", KEEPERS)
-def test_shared_retention_stops_the_start(service, days):
-    """It neither deletes data that was not meant, nor is it ignored. The error names what to set."""
-    with pytest.raises(SettingsError, match="TIDINGS_RETENTION_DAYS no longer exists") as refused:
-        load(service, RETENTION_DAYS=days)
-    for keeper in KEEPERS:
-        assert f"TIDINGS_{keeper.upper()}_RETENTION_DAYS" in str(refused.value)
-
-
 @pytest.mark.parametrize("service", KEEPERS)
 def test_retention_applies_to_one_service(service):
     """The other services keep their data for as long as before."""

@@ -7,8 +7,6 @@ from uuid import uuid4
 
 import pytest
 
-from tidings.kit.settings import SettingsError, load_settings
-from tidings.users.settings import UsersSettings
 from users.conftest import fresh_phone
 from users.test_recipients import BY_ADDRESS, fresh, ids_of, people_at, person
 
@@ -143,26 +141,6 @@ async def test_export_refuses_include_paired(users, name):
     problem = (await users.get(f"/users/{name}/export?include_paired=true")).json()
     assert (problem["status"], problem["code"]) == (422, "unknown_parameter")
     assert "`guest_not_covered`" in problem["detail"]
-
-
-@pytest.mark.parametrize(
-    ("variable", "remedy"),
-    [
-        ("TIDINGS_USERS_TAKE_OVER_GUESTS", '"confirmed": true'),
-        ("TIDINGS_TAKE_OVER_GUESTS", '"confirmed": true'),
-        ("TIDINGS_USERS_SUPPRESSIONS_STOP_SECURITY", "`manual`"),
-    ],
-)
-def test_removed_setting_stops_the_start(variable, remedy):
-    """The error names the variable, and what to do instead."""
-    environ = {
-        "TIDINGS_SERVICE_SECRET": uuid4().hex,
-        "TIDINGS_DATABASE_URL": "postgresql:///tidings",
-        "TIDINGS_CACHE_URL": "unix:///unused",
-    }
-    load_settings(UsersSettings, "users", environ)
-    with pytest.raises(SettingsError, match=f"{variable} no longer exists.*{remedy}"):
-        load_settings(UsersSettings, "users", environ | {variable: "true"})
 
 
 @pytest.mark.parametrize("own_id", ["4711", "team/4 ü", "export", "0b9e5a52-6c1e-4a53-9d4b-0d7e6f1c2a10"])

@@ -1,7 +1,6 @@
 """Settings of the gateway."""
 
-from collections.abc import Mapping
-from typing import Annotated, ClassVar
+from typing import Annotated
 
 from msgspec import Meta
 
@@ -14,7 +13,6 @@ from tidings.kit.settings import (
     CACHE_SCHEME,
     OF_EMAIL,
     SECRET,
-    SHARED_RETENTION,
     BrokerUrl,
     Port,
     TemplatesUrl,
@@ -62,8 +60,6 @@ GatewayCacheUrl = Annotated[
 
 class GatewaySettings(OptionalChannelSettings, frozen=True, kw_only=True):
     """Settings of the gateway (the public API), such as its broker, limits and the URLs of other services."""
-
-    removed: ClassVar[Mapping[str, str]] = SHARED_RETENTION
 
     port: Port = 8000
     broker_url: BrokerUrl

@@ -1,11 +1,9 @@
 """Settings of the inbox service."""
 
-from collections.abc import Mapping
-from typing import Annotated, ClassVar
+from typing import Annotated
 
 from tidings.delivery.settings import ChannelSettings
 from tidings.kit.settings import (
-    SHARED_RETENTION,
     AuditRetentionDays,
     DatabaseSeconds,
     DatabaseUrl,
@@ -18,8 +16,6 @@ from tidings.kit.settings import (
 
 class InboxSettings(ChannelSettings, frozen=True, kw_only=True):
     """Settings of the inbox service, which is a channel that stores its messages itself."""
-
-    removed: ClassVar[Mapping[str, str]] = SHARED_RETENTION
 
     port: Port = 8007
     database_url: DatabaseUrl

@@ -4,7 +4,7 @@ import os
 import typing
 from collections.abc import Iterable, Mapping
 from difflib import get_close_matches
-from typing import Annotated, Any, ClassVar, Literal, get_args, get_origin
+from typing import Annotated, Any, Literal, get_args, get_origin
 
 import msgspec
 from msgspec import Meta
@@ -67,12 +67,6 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
 
     Tuples are comma-separated. Quotes around a value are removed, because `docker --env-file`, unlike a
     shell, keeps them.
-    """
-
-    removed: ClassVar[Mapping[str, str]] = {}
-    """Former settings, each with what to do instead. While one is set, the service does not start.
-
-    If the service has a field of that name, only the variable without the service is refused.
     """
 
     def __repr__(self) -> str:
@@ -239,11 +233,6 @@ DefaultTimeZone = Annotated[
         extra=SHARED,
     ),
 ]
-SHARED_RETENTION = {
-    "retention_days": "Set TIDINGS_GATEWAY_RETENTION_DAYS for notifications, TIDINGS_INBOX_RETENTION_DAYS "
-    "for inbox messages, and TIDINGS_USERS_RETENTION_DAYS for replies to text messages"
-}
-"""An entry of `Settings.removed`. One variable for all services would delete data that was not meant."""
 AuditRetentionDays = Annotated[
     int,
     about(
@@ -296,7 +285,7 @@ def load_settings[S: Settings](kind: type[S], service: str, environ: Mapping[str
         fault = f"TIDINGS_SECRETS_FOLDER is not usable: {error}"
         raise CannotStart(service, fault) from error
     values: dict[str, Any] = {}
-    faults = _describe_removed(kind, service, environ)
+    faults = []
     hints = typing.get_type_hints(kind, include_extras=True)
     for field in msgspec.structs.fields(kind):
         hint = hints[field.name]
@@ -317,15 +306,6 @@ def load_settings[S: Settings](kind: type[S], service: str, environ: Mapping[str
     if faults:
         raise CannotStart(service, "\n  ".join(faults))
     return kind(**values)
-
-
-def _describe_removed(kind: type[Settings], service: str, environ: Mapping[str, str]) -> list[str]:
-    faults = []
-    for name, advice in kind.removed.items():
-        names = [name] if name in kind.__struct_fields__ else [f"{service}_{name}", name]
-        if given := _find_readable(names, environ):
-            faults.append(f"{given[0]} no longer exists, so remove it. {advice}")
-    return faults
 
 
 def _explain_rejection(text: str, error: ValueError) -> str:

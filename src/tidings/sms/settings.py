@@ -61,11 +61,10 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
         Raises:
             SettingsError: one does not exist, both places have a list, or neither has one in production.
         """
-        in_file = self._countries_of_file()
+        refuse_two_lists(self.countries, self.providers_file)
+        in_file = _read_countries(self.providers_file)
         if unknown := unknown_country(self.countries):
             fault = f"TIDINGS_SMS_COUNTRIES is malformed: {unknown}"
-        elif self.countries and in_file:
-            fault = f"{COUNTRIES_VARIABLE} and {COUNTRIES_IN_FILE} are both set. Leave one of them out"
         elif self.environment == "production" and not (self.countries or in_file):
             fault = (
                 "TIDINGS_SMS_COUNTRIES is not set. List the countries of your users, for example GB,IE, "
@@ -75,23 +74,9 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
             return
         raise CannotStart("SMS", fault)
 
-    def _countries_of_file(self) -> tuple[str, ...]:
-        if not os.path.isfile(self.providers_file):  # noqa: PTH113 - that may raise errors
-            return ()
-        written = read_file_setting(Path(self.providers_file), "countries") or ()
-        try:
-            codes = convert(written.split(",") if isinstance(written, str) else written, list[str])
-            countries = tuple(code.strip().upper() for code in codes)
-            fault = unknown_country(countries)
-        except ValidationError:
-            fault = 'write a list, for example ["GB", "IE"]'
-        if fault:
-            raise SettingsError(f"{name_providers(self.providers_file)} is malformed: `countries`: {fault}")
-        return countries
-
     def limits(self) -> SmsLimits:
         """The limits for each country and number. Without the setting, the providers file lists countries."""
-        countries = self.countries or self._countries_of_file()
+        countries = self.countries or _read_countries(self.providers_file)
         listed_in = COUNTRIES_VARIABLE if self.countries else COUNTRIES_IN_FILE
         return SmsLimits(countries, self.other_countries_per_day, self.number_per_hour, listed_in)
 
@@ -118,3 +103,25 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
                         f"{name_providers(self.providers_file)} is malformed: {setting}: {unknown}"
                     )
         return providers
+
+
+def refuse_two_lists(countries: tuple[str, ...], providers_file: str) -> None:
+    """Raise `CannotStart` if the providers file lists countries beside those of the setting."""
+    if countries and _read_countries(providers_file):
+        fault = f"{COUNTRIES_VARIABLE} and {COUNTRIES_IN_FILE} are both set. Leave one of them out"
+        raise CannotStart("SMS", fault)
+
+
+def _read_countries(providers_file: str) -> tuple[str, ...]:
+    if not os.path.isfile(providers_file):  # noqa: PTH113 - that may raise errors
+        return ()
+    written = read_file_setting(Path(providers_file), "countries") or ()
+    try:
+        codes = convert(written.split(",") if isinstance(written, str) else written, list[str])
+        countries = tuple(code.strip().upper() for code in codes)
+        fault = unknown_country(countries)
+    except ValidationError:
+        fault = 'write a list, for example ["GB", "IE"]'
+    if fault:
+        raise SettingsError(f"{name_providers(providers_file)} is malformed: `countries`: {fault}")
+    return countries

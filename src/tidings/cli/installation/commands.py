@@ -1,4 +1,4 @@
-"""`tidings services` and `tidings secrets copy`. They import no service, so that they start quickly."""
+"""`tidings services` and `tidings secrets copy`. They import no service's app, so they start quickly."""
 
 import os
 import sys
@@ -10,6 +10,7 @@ import click
 from tidings.cli.errors import CannotContinue
 from tidings.cli.installation.addresses import refuse_unlisted_services
 from tidings.cli.installation.copies import copy_secrets
+from tidings.cli.installation.removed_settings import refuse_removed_settings
 from tidings.cli.installation.serve_defaults import with_serve_defaults
 from tidings.cli.installation.services import enabled_services
 from tidings.cli.installation.signals import hold_stop_signals, is_asked_to_stop
@@ -34,6 +35,7 @@ def services(service: str | None) -> None:
     try:
         environ = with_serve_defaults(os.environ)
         enabled = enabled_services(environ)
+        refuse_removed_settings(enabled if service in {None, ALL} else (), environ)
         if service == ALL:
             refuse_unlisted_services(environ)
     except SettingsError as error:
