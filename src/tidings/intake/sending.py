@@ -1,4 +1,8 @@
-"""Sends received emails through the public API, and says how it went in SMTP."""
+"""Sends received emails through the public API, and says how it went in SMTP.
+
+SMTP has one reply for all recipients, so they are committed together. A program forgets an email after the
+reply `250`, so an email is rejected if one of its parts would have to be dropped.
+"""
 
 import asyncio
 from collections.abc import Sequence

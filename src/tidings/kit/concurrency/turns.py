@@ -1,6 +1,7 @@
 """Lets large bodies take turns in the memory of a process.
 
-A container's temporary files are in memory too, so spooling would not help.
+Sends, batches, imports and emails over SMTP need several times their size, so they share one budget. Smaller
+bodies can pass larger ones. A container's temporary files are in memory too, so spooling would not help.
 """
 
 import asyncio
