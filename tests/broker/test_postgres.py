@@ -140,6 +140,19 @@ async def test_each_service_checks_its_installation(url, lanes, admin):
     assert await admin.fetchval("select id from broker.installation where owner = 'gateway'") == "ours"
 
 
+async def test_upgrade_deletes_the_messages_for_callbacks(url, lanes, admin):
+    """Builds before 1.0 published them, and nothing consumes them. Other messages stay."""
+    async with open_broker(url, lanes, publish_timeout=PATIENCE) as broker:
+        await broker.publish("codes", messages(1))
+    await admin.execute("""
+        drop table broker.installation;
+        insert into broker.message (queue, id, body, headers) values ('callbacks.queue', '1', '', '{}')
+    """)
+    async with open_broker(url, lanes, publish_timeout=PATIENCE) as broker:
+        await broker.publish("codes", messages(1))
+    assert await admin.fetchval("select array_agg(queue) from broker.message") == ["codes", "codes"]
+
+
 @pytest.mark.parametrize("lost", ["tidings-broker", "tidings-broker watcher"])
 async def test_loss_of_one_connection_repeats_no_work(url, topology, queue, admin, lost):
     """If a connection ends during an acknowledgement, the message is still handled only once."""

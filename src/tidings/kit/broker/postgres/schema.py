@@ -32,7 +32,11 @@ CREATE INDEX IF NOT EXISTS message_waiting ON broker.message (queue, available_a
 CREATE INDEX IF NOT EXISTS message_leased ON broker.message (queue) WHERE owner IS NOT NULL;
 """
 # Separate, because a schema of release 1.0 lacks only this table, and the statements above lock messages.
-_MARKS = "CREATE TABLE IF NOT EXISTS broker.installation (owner text PRIMARY KEY, id text NOT NULL)"
+# An even older schema can have messages for callbacks, which the gateway's migration makes due instead.
+_SINCE_1_0 = """
+CREATE TABLE IF NOT EXISTS broker.installation (owner text PRIMARY KEY, id text NOT NULL);
+DELETE FROM broker.message WHERE queue = 'callbacks.queue';
+"""
 
 
 async def ensure_schema(connection: Connection) -> None:
@@ -46,4 +50,4 @@ async def ensure_schema(connection: Connection) -> None:
         await connection.execute("SELECT pg_advisory_xact_lock($1)", _LOCK)
         if await connection.fetchval("SELECT to_regclass('broker.message_leased') IS NULL"):
             await connection.execute(_SCHEMA)
-        await connection.execute(_MARKS)
+        await connection.execute(_SINCE_1_0)
