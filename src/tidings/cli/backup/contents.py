@@ -35,12 +35,12 @@ where nspname = any($1::text[]) and exists (
 )
 """
 _OWNERS = "select distinct nspowner from pg_namespace where nspname in ('gateway', 'users', 'templates')"
+# The ledger is only for an empty installation, because a restore creates that of the first format.
 _NEWEST_CHANGE = """
-select greatest(
+select coalesce(greatest(
     (select max(at) from gateway.audit_log), (select max(at) from users.audit_log),
-    (select max(accepted_at) from gateway.notifications), (select max(created_at) from users.users),
-    (select min(run_at) from gateway.{ledger})
-)
+    (select max(accepted_at) from gateway.notifications), (select max(created_at) from users.users)
+), (select min(run_at) from gateway.{ledger}))
 """
 
 
@@ -80,8 +80,12 @@ async def has_one_role(connection: asyncpg.Connection) -> bool:
 
 
 async def read_origin(connection: asyncpg.Connection) -> str:
-    """A name for this data. It is random in a new database, and stays the same through restores."""
-    return str(await connection.fetchval("select encode(sha256(salt), 'hex') from users.address_salt"))
+    """A name for this data. It is random in a new database, and stays the same through restores.
+
+    It is empty for the formats 1 and 2.
+    """
+    rows = await _fetch_if_exists(connection, "encode(sha256(salt), 'hex')", "users.address_salt")
+    return str(rows[0][0]) if rows else ""
 
 
 async def read_newest_migrations(connection: asyncpg.Connection, schemas: Sequence[str]) -> Mapping[str, str]:
@@ -115,18 +119,26 @@ async def can_decrypt(connection: asyncpg.Connection, service_secrets: Sequence[
         with suppress(Unsealable):
             unseal(service_secrets, key["id"], key["sealed_private_key"])
             return True
-    destinations = await connection.fetch("select * from users.destinations order by id desc limit 10")
+    destinations = await _fetch_if_exists(connection, "*", "users.destinations", "order by id desc limit 10")
     for destination in destinations:
         with suppress(Unsealable):
             unseal_destination(service_secrets, msgspec.convert(dict(destination), SealedDestination))
             return True
-    has_table = await connection.fetchval("select to_regclass('gateway.stored_keys') is not null")
-    stored = await connection.fetch("select name, sealed from gateway.stored_keys") if has_table else []
+    stored = await _fetch_if_exists(connection, "name, sealed", "gateway.stored_keys")
     for name, sealed in stored:
         with suppress(Unsealable):
             unseal(service_secrets, name, sealed, purpose=PURPOSE)
             return True
     return not (keys or destinations or stored)
+
+
+async def _fetch_if_exists(
+    connection: asyncpg.Connection, columns: str, table: str, clauses: str = ""
+) -> list[asyncpg.Record]:
+    """Read a table that the data of an earlier format may lack."""
+    if await connection.fetchval("select to_regclass($1) is null", table):
+        return []
+    return await connection.fetch(f"select {columns} from {table} {clauses}")  # noqa: S608 - our names
 
 
 def fingerprint(service_secret: str) -> str:

@@ -18,7 +18,7 @@ from tidings.cli.backup.archive import CHUNK_BYTES, Backup
 from tidings.cli.backup.programs import find_program, running
 from tidings.cli.backup.progress import Advance, step
 from tidings.cli.ports import STORING
-from tidings.kit.postgres.ledger import LEDGER, LEDGER_OF_1_X
+from tidings.kit.postgres.ledger import LEDGER, LEDGER_OF_1_X, LEDGER_OF_FORMAT_1
 
 _MIN_VERSIONS = {b"\x01\x0f": 16, b"\x01\x10": 17}
 """The first `pg_restore` that reads each version of the format (`pg_backup_archiver.h` in PostgreSQL)."""
@@ -27,6 +27,7 @@ _FORMAT_VERSION = slice(5, 7)
 
 _NAME = re.compile(rb'\w++|(?:"[^"]*+")++')
 _COPY = re.compile(rb"COPY (\w+)\.(%s) (.*) FROM stdin;\n" % _NAME.pattern)
+_LEDGERS = {LEDGER, LEDGER_OF_1_X, LEDGER_OF_FORMAT_1}
 _END_OF_ROWS = b"\\.\n"
 _EVENTS = re.compile(r"gateway\.events_(\d+|default)")
 """The partitions of the gateway's table of events."""
@@ -62,16 +63,17 @@ class Dump:
 
     async def find_newest_migrations(self) -> dict[str, str]:
         """Read the whole dump, and return the number of the newest migration in each of our schemas."""
-        newest = {}
+        newest = dict[str, str]()
         with step("Reading the dump", self.backup.dump_bytes) as advance:
             async with self._open_script("--data-only", advance=advance) as script:
                 while line := await _read_line(script):
                     if not (copy := _COPY.fullmatch(line)):
                         continue
+                    schema = copy[1].decode()
                     async for rows in _read_rows(script):
-                        if copy[2].decode() in {LEDGER, LEDGER_OF_1_X} and copy[1].decode() in STORING:
+                        if copy[2].decode() in _LEDGERS and schema in STORING:
                             numbers = [row.partition("\t")[0] for row in rows.decode().splitlines()]
-                            newest[copy[1].decode()] = max(numbers)
+                            newest[schema] = max(newest.get(schema, ""), *numbers)
         return newest
 
     async def load(self, connection: asyncpg.Connection, roles: Mapping[str, str | None]) -> None:

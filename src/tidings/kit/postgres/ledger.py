@@ -10,6 +10,7 @@ import asyncpg
 
 LEDGER: Final = "applied_migrations"
 LEDGER_OF_1_X: Final = "migrations"
+LEDGER_OF_FORMAT_1: Final = "alembic_version"
 
 _FIND = """
 select relname from pg_class
