@@ -8,6 +8,7 @@ from structlog.testing import capture_logs
 
 from docs.markdown import ROOT, blocks
 from outbox.conftest import welcome
+from outbox.test_changed_tables import problems
 from outbox.test_faults import is_sent_once
 from support.world import fresh_address
 from tidings.kit.ids import now
@@ -93,3 +94,28 @@ async def test_accepted_row_whose_response_was_lost(outbox, installation):
     await outbox.run("send")
     assert (await outbox.state(row))[0] == "accepted"
     assert await is_sent_once(outbox, installation, row)
+
+
+async def test_doctor_counts_incomplete_rows(outbox):
+    """It finds rejected rows and those that are due later, until the statements have completed them."""
+    without_category = {"to": fresh_address(), "content": CONTENT}
+    without_to = {"topic": "order:1", "template_id": "welcome"}
+    rejected = await outbox.add(without_category)
+    await outbox.run("send")
+    assert await outbox.state(rejected) == ("rejected", "missing_category")
+    complete = [
+        without_category | {"category": "general"},
+        without_to | {"user_id": "ada"},
+        welcome(topic="a"),
+    ]
+    for request in (without_category, without_to, *complete):
+        await outbox.add(request, due_in="30 days")
+
+    async with outbox.relay() as relay:
+        found = await problems(relay)
+    assert "without `category` are not sent: 2 found" in found
+    assert "without `to` are not sent: 1 found" in found
+
+    await upgrade(outbox)
+    async with outbox.relay() as relay:
+        assert await problems(relay) == ""

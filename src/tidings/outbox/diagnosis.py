@@ -30,6 +30,7 @@ USABLE = Gauge("tidings_outbox_usable", "Whether the relay can read and change i
 _TABLE: Final = Subject(Area.SERVICES, "outbox table")
 _KEY: Final = Subject(Area.SERVICES, "outbox API key")
 _ACCESS: Final = Subject(Area.SERVICES, "outbox access")
+_REQUESTS: Final = Subject(Area.SERVICES, "outbox requests")
 _CHECK_TABLE: Final = (
     "Check TIDINGS_OUTBOX_DATABASE_URL and TIDINGS_OUTBOX_TABLE. `tidings outbox sql` prints the table and "
     "its grant"
@@ -39,6 +40,10 @@ _ADD_POLICY: Final = (
     "other roles"
 )
 _COMPARE: Final = "Compare the table with the output of `tidings outbox sql`, and correct your migrations"
+_COMPLETE: Final = (
+    "Add the field in your application. Then complete the stored rows, as in "
+    "docs/upgrading.md#waiting-outbox-rows"
+)
 _NEW_KEY: Final = "Set TIDINGS_OUTBOX_API_KEY to a key with notifications:write and notifications:read"
 _REFUSED: Final[dict[Step, str]] = {
     "claim": "is not sent",
@@ -69,6 +74,7 @@ class OutboxChecks:
             DiagnosticCheck(_TABLE, self._check_table),
             DiagnosticCheck(_KEY, self._check_key),
             DiagnosticCheck(_ACCESS, self._check_roles),
+            DiagnosticCheck(_REQUESTS, self._check_requests),
         ]
         self.reading = GaugeRefresher(self._read_gauges, self._forget_gauges)
 
@@ -150,6 +156,19 @@ class OutboxChecks:
         more = len(inserting) - MAX_NAMED
         named = ", ".join(["superusers", *inserting[:MAX_NAMED]]) + (f" and {more} more" if more > 0 else "")
         return [_ACCESS.ok(f"Roles that may insert into {self._table}, and so send notifications: {named}")]
+
+    async def _check_requests(self) -> Iterable[Finding]:
+        """No caller sees the refusal of a row, and a row that waits is only refused when it is due."""
+        try:
+            counts = await self._inspection.count_incomplete_rows()
+        except TableUnusable:
+            return []  # the finding about the table says why
+        faults = ("`content` without `category`", "a `topic` without `to`")
+        return [
+            _REQUESTS.warning(f"Rows of {self._table} with {fault} are not sent: {count:,} found", _COMPLETE)
+            for fault, count in zip(faults, counts, strict=True)
+            if count
+        ]
 
     async def _check_key(self) -> Iterable[Finding]:
         try:

@@ -67,6 +67,19 @@ select exists (select from (
     order by finished_at desc limit 20)
 ) as sample where created_at > seen_at + interval '5 minutes')
 """  # noqa: S608 - constants
+# This runs regularly, so it also reads a sample, and leaves out large requests.
+_INCOMPLETE: Final = f"""
+select count(*) filter (where request ->> 'content' is not null and request ->> 'category' is null),
+    count(*) filter (where request ->> 'topic' is not null and request ->> 'to' is null
+        and request ->> 'user_id' is null)
+from (
+    (select status, request from {{table}}
+    where {UNSENT} and check_at is null order by check_at, send_at limit 1000)
+    union all
+    (select status, request from {{table}} where finished_at > now() - interval '1 day'
+    order by finished_at desc limit 1000)
+) as sample where status in ('waiting', 'rejected') and pg_column_size(request) < 65536
+"""  # noqa: S608 - constants
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,6 +118,11 @@ class TableInspection:
         """The roles of a public API that can read, insert or change any row."""
         rows = await self._database.read_catalogue(_EXPOSED, self._table, PUBLIC_API_ROLES)
         return [name for (name,) in rows]
+
+    async def count_incomplete_rows(self) -> tuple[int, int]:
+        """How many rows of a sample have `content` without `category`, and a `topic` without `to`."""
+        [(no_category, no_recipient)] = await self._database.fetch(_INCOMPLETE.format(table=self._table))
+        return no_category, no_recipient
 
     async def has_rows_from_the_future(self) -> bool:
         [(found,)] = await self._database.fetch(_AHEAD.format(table=self._table))

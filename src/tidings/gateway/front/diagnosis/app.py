@@ -6,6 +6,7 @@ from tidings.client.internal.templates import TemplatesClient
 from tidings.contracts.codes import Channel
 from tidings.contracts.queues import topology
 from tidings.gateway.access.credentials.recipient_tokens import INBOX
+from tidings.gateway.front.diagnosis.api_keys import unusable_scopes_check
 from tidings.gateway.front.diagnosis.broadcasts import broadcasts_check
 from tidings.gateway.front.diagnosis.buffering import stream_buffering_check
 from tidings.gateway.front.diagnosis.callbacks import (
@@ -13,6 +14,7 @@ from tidings.gateway.front.diagnosis.callbacks import (
     endpoint_keys_check,
     outbox_callbacks_check,
 )
+from tidings.gateway.front.diagnosis.categories import missing_categories_check
 from tidings.gateway.front.diagnosis.collector import SERVICE_TIMEOUT, DiagnosisCollector
 from tidings.gateway.front.diagnosis.lost import lost_messages_check
 from tidings.gateway.front.diagnosis.stored_settings import (
@@ -58,6 +60,7 @@ def build_diagnosis_collector(connections: Connections, concerns: Mapping[str, C
         endpoint_health_check(database),
         digest_templates_check(services["users"], TemplatesClient(services["templates"])),
         activity_digest_check(services["users"], services["templates"]),
+        missing_categories_check(database, services["users"], services["templates"]),
         broker_connection_check(broker),
         queues_check(broker, queues),
         lost_messages_check(OverdueStore(database), QueueInspector(broker, settings.cache_url)),
@@ -73,6 +76,8 @@ def build_diagnosis_collector(connections: Connections, concerns: Mapping[str, C
     else:
         own.append(dead_messages_check(settings.broker_url))
         own.append(broker_pooler_check(settings.broker_url))
+    if production:
+        own.append(unusable_scopes_check(database))
     if "email" in services:
         own.append(sender_domains_check(services["users"], services["email"]))
     if INBOX in services and settings.public_url:

@@ -122,9 +122,14 @@ def _has_shown_variable(template: CompiledTemplate) -> bool:
     return not used.union(schema.get("properties", ()), schema.get("required", ())).isdisjoint(_SHOWN)
 
 
+def format_names(names: Sequence[str]) -> str:
+    """The first names, and the number of the others."""
+    more = len(names) - MAX_NAMED
+    return ", ".join(names[:MAX_NAMED]) + (f" and {more} more" if more > 0 else "")
+
+
 def _unshown_finding(category_id: str, template_ids: Sequence[str]) -> Finding:
-    more = len(template_ids) - MAX_NAMED
-    listed = ", ".join(template_ids[:MAX_NAMED]) + (f" and {more} more" if more > 0 else "")
+    listed = format_names(template_ids)
     return Subject(Area.SETTINGS, f"digests of {category_id}").warning(
         f'Digests show only the actor or "An update" for {listed}, because {_ACTIVITY_DIGEST} only shows the '
         "variables `title`, `text` and `url`",
