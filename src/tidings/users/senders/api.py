@@ -98,7 +98,8 @@ async def put_sender(
 ) -> Response[Sender]:
     """Stores an address that emails come from.
 
-    Its domain is the one of `TIDINGS_EMAIL_SENDER`, or has a table `[domains]` in the providers file.
+    Its domain is the one of `TIDINGS_EMAIL_SENDER`, or has a table `[domains]` in the providers file. An
+    optional field that you leave out stays, and `null` removes it.
     """
     _refuse_limited(request.user)
     fitted, faults = fit(data, {"address": normal_email, **_NORMAL_FORMS})
@@ -157,7 +158,8 @@ async def put_default_brand(
 ) -> Brand:
     """Stores the name, logo, colour, postal address and `reply_to` of emails without a named sender.
 
-    Templates read the brand in the variable `sender`. You need not publish the templates again.
+    Templates read the brand in the variable `sender`. You need not publish the templates again. A field that
+    you leave out stays, and `null` removes it.
     """
     _refuse_limited(request.user)
     fitted, faults = fit(data, _NORMAL_FORMS)

@@ -57,10 +57,10 @@ def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | No
     """
     request = request.with_content_channel()
     if request.channel is None and not request.channels:
-        # Clients before 1.0 wrote `email` where later ones leave the channel out.
+        # Stored fingerprints have `email` for a request that names no channel.
         request = msgspec.structs.replace(request, channel=_DEFAULTS.channel)
     if request.send_at == NEVER_HELD:
-        # Relays before 1.0 send the same row without it.
+        # Stored fingerprints of outbox rows lack this time.
         request = msgspec.structs.replace(request, send_at=None)
     if request.to == FOLLOWERS:
         # Stored fingerprints name followers by the `topic` alone.
