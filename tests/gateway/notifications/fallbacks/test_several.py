@@ -136,6 +136,15 @@ async def test_error_on_one_channel_rejects_all(
     assert found["notifications"] == []
 
 
+async def test_fallback_of_content_needs_a_channel(gateway: httpx.AsyncClient, new_body: NewBody) -> None:
+    """The error asks for the channel, and not for a template or for less content."""
+    content = {"email": {"subject": "Hello", "text": "Hello"}, "push": {"title": "Hello"}}
+    body = new_body(channel=None, template_id=None, variables={}, content=content, category="general")
+    answer = await gateway.post("/v1/notifications", json=body | {"fallback": {"channel": "email"}})
+    assert_problem(answer, 422, "invalid_request", "$.channel")
+    assert "need a `channel`" in answer.json()["detail"]
+
+
 async def test_template_lacks_another_channel(
     gateway: httpx.AsyncClient, world: World, new_body: NewBody
 ) -> None:

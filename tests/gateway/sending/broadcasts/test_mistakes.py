@@ -123,6 +123,8 @@ async def test_list_in_general(caster: Caster, world: World, audience: Audience)
     for category in (None, "general"):
         refused = (await caster.post(readers, notification={"category": category})).json()
         assert (refused["code"], "a category of its own" in refused["detail"]) == ("general_category", True)
+    refused = (await caster.post(readers, notification={"category": "marketing"})).json()
+    assert "a category of its own" in refused["detail"]
 
 
 async def test_edit_without_a_category_keeps_it(caster: Caster, audience: Audience, world: World):

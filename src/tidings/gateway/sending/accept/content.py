@@ -52,13 +52,10 @@ class ContentChecks:
         installation lacks are left out. A template without `channels` uses its only channel, otherwise email.
         """
         request = request.with_content_channel()
+        if request.channel is None and (request.also or request.fallback):
+            raise invalid_field("$.channel", "`also` and `fallback` need a `channel`. Name the first channel")
         if request.channel is not None or request.template_id is None:
             return request, None
-        if request.also or request.fallback:
-            message = (
-                "`also` and `fallback` need a `channel`. Without them, the template chooses the channels"
-            )
-            raise invalid_field("$.channel", message)
         template = await self._templates.require_newest(request.template_id)
         if not template.channels:
             channel = next(iter(template.variables)) if len(template.variables) == 1 else Channel.EMAIL
