@@ -446,7 +446,8 @@ async def test_identify_with_missing_values(users, name, email):
     user = await identify(users, name, email="", phone="")
     assert (user["email"], user["phone"]) == (None, None)
     for missing in ("None", "undefined"):
-        assert (await users.post("/users/identify", json={"external_id": missing})).status_code == 422
+        for path in ("/users/identify", "/users"):
+            assert (await users.post(path, json={"external_id": missing, "email": email})).status_code == 422
 
 
 @EVERY_CHANGE

@@ -17,6 +17,7 @@ from tidings.users.phone_numbers import PhoneNumbers
 
 NO_NUL = "The character U+0000 cannot be stored"
 _MISSING_IDS = frozenset({"None", "null", "undefined", "NaN", "[object Object]"})
+"""Such an id would make one account of all people without an id, and they would get each other's messages."""
 _WITH_DOMAIN = next(kind for kind in SINGLE_KINDS if kind.matches("ada@example.com"))
 DOMAIN = f"split_part(users.{_WITH_DOMAIN.name}, '@', 2)"
 """The domain of a user's address in SQL, in the form of `normal_domain`."""
@@ -37,11 +38,8 @@ def checked_identification(patch: Identification, phones: PhoneNumbers) -> Ident
     """Like `checked_user`, for `identify`. An empty address, as from a blank form field, means null.
 
     Raises:
-        Unprocessable: a field is invalid, or the id would make one account of all people without an id.
+        Unprocessable: names each invalid field.
     """
-    if patch.external_id in _MISSING_IDS:
-        message = f"{patch.external_id!r} is the text of a missing value. Send the id of the account"
-        raise invalid_field("$.external_id", message)
     cleared = {name: None for name in SINGLE_FIELDS if getattr(patch, name) == ""}
     return checked_user(msgspec.structs.replace(patch, **cleared), phones)
 
@@ -51,6 +49,7 @@ def fit_user[Person: NewUser | UserPatch](
 ) -> tuple[Person, list[FieldFault]]:
     """A user with addresses and locale in their normal form, and the errors in the fields."""
     forms: dict[str, Callable[[str], str | None]] = {
+        "external_id": _real_id,
         **address_forms(SINGLE_KINDS, phones),
         "locale": normal_locale,
         "time_zone": known_time_zone,
@@ -162,6 +161,14 @@ def unstorable(struct: msgspec.Struct) -> list[FieldFault]:
     return [
         FieldFault(field=f"$.{name}", message=NO_NUL) for name, value in fields if value and _holds_nul(value)
     ]
+
+
+def _real_id(external_id: str) -> str:
+    if external_id in _MISSING_IDS:
+        raise ValueError(
+            f"{external_id!r} is the text of a missing value. Send the id of the account, if there is one"
+        )
+    return external_id
 
 
 def _holds_nul(value: object) -> bool:
