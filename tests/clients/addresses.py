@@ -106,6 +106,18 @@ async def wrong_requests_are_refused(client: AsyncTidings) -> None:
     assert (await client.find_user(ada)).email == address
 
 
+async def a_missing_id_names_no_account(client: AsyncTidings) -> None:
+    _, address = new_person()
+    to = {"external_id": "None", "email": address}
+    with pytest.raises(Refused, match="text of a missing value"):
+        await client.identify("None", email=address)
+    with pytest.raises(Refused, match="text of a missing value"):
+        await client.send(to, **EMAIL)
+    with pytest.raises(Refused, match="text of a missing value"):
+        await client.subscribe(await new_list(client), to)
+    assert await client.find_user("None") is None
+
+
 async def a_shared_address_chooses_no_account(client: AsyncTidings) -> None:
     ada, address = new_person()
     await client.identify(ada, email=address, confirmed=True)
@@ -125,5 +137,6 @@ CASES = (
     a_former_address_counts,
     a_former_address_subscribes_as_a_guest,
     wrong_requests_are_refused,
+    a_missing_id_names_no_account,
     a_shared_address_chooses_no_account,
 )

@@ -8,6 +8,7 @@ type User = Json & { id: string; external_id?: string; confirmed?: Record<string
 const CHANNELS: Record<string, string> = { email: "email", phone: "sms" };
 const KINDS = Object.keys(CHANNELS);
 const DETAILS = ["name", ...KINDS, "locale", "time_zone"];
+const MISSING_IDS: unknown[] = ["None", "null", "undefined", "NaN", "[object Object]"];
 
 /** Users in memory. Methods that return the API's response accept users that are not stored. */
 export class FakeUsers {
@@ -31,19 +32,19 @@ export class FakeUsers {
   }
 
   patch(name: string, changes: Json): User {
-    checkConfirmation(changes, "$");
+    checkDetails(changes, "$");
     return this.#change(this.find(name) ?? newAccount(name), changes, name);
   }
 
   identify({ external_id, ...changes }: Json): User {
-    checkConfirmation(changes, "$");
+    checkDetails({ ...changes, external_id }, "$");
     return this.#change(this.findOwn(external_id) ?? newAccount(`${external_id}`), changes, external_id);
   }
 
-  /** Refuse a confirmation of nothing, and a shared address that would choose the user for a channel. */
+  /** Refuse wrong details, and a shared address that would choose the user for a channel. */
   checkRecipient(to: unknown, channels: unknown[], field: string): void {
     const named = asRecipient(to);
-    checkConfirmation(named, field);
+    checkDetails(named, field);
     const addresses = addressesIn(named);
     const [address] = addresses.values();
     const addressed = [...addresses.keys()].map((kind): unknown => CHANNELS[kind]);
@@ -83,7 +84,7 @@ export class FakeUsers {
   }
 
   subscribe(audience: string, { to, category, channel }: Json, subscribed: boolean): Json {
-    checkConfirmation(asRecipient(to), "$.to");
+    checkDetails(asRecipient(to), "$.to");
     const addresses = addressesIn(asRecipient(to));
     channel ??= addresses.has("phone") && !addresses.has("email") ? "sms" : "email";
     const user = subscribed ? this.#storeSubscriber(to, channel) : this.#findRecipient(to);
@@ -252,7 +253,11 @@ function normaliseAddress(address: string): string {
   return address.replace(/^.*<|[>\s]/g, "").toLowerCase();
 }
 
-function checkConfirmation(named: Json, path: string): void {
+function checkDetails(named: Json, path: string): void {
+  if (MISSING_IDS.includes(named.external_id)) {
+    const message = "This is the text of a missing value. Send the id of the account, if there is one";
+    throw invalidField(`${path}.external_id`, message);
+  }
   if (named.confirmed && !addressesIn(named).size) {
     const message = "There is no address to confirm. Add the `email` or `phone`, or leave out `confirmed`";
     throw invalidField(`${path}.confirmed`, message);

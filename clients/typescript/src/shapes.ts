@@ -34,9 +34,11 @@ export function checkRecipient({ to, user_id, topic }: Json): void {
 }
 
 /** Throw `Refused` unless a notification has either a template, or content for each of its channels. */
-export function checkContent({ template_id, variables, content, category, channel, also, fallback }: Json): void {
+export function checkContent(notification: Json): void {
+  const { template_id, variables, content, category, confidential, channel, also, fallback } = notification;
   if (content == null) {
     if (category != null) reject("$.category", "The template decides the category");
+    if (confidential) reject("$.confidential", "This is only for `content`. A template marks its secret variables");
     return;
   }
   if (template_id != null) reject("$.template_id", "Give either `template_id` or `content`, not both");

@@ -210,7 +210,7 @@ class FakeTidings {
     if (is("POST /v1/topics/{topic}/followers")) {
       return { added: add.length, removed: remove.length, unknown: [], cancelled: 0 };
     }
-    if (`${method} ${path}` === "POST /v1/tokens" && body?.scopes === undefined && body?.recipient === undefined) {
+    if (`${method} ${path}` === "POST /v1/tokens" && body?.scopes == null && body?.recipient === undefined) {
       throw invalidField("$.scopes", "List the `scopes`, or name a `recipient`", "missing_scopes");
     }
     if (is("POST /v1/tokens") || is("POST /v1/tokens/inbox")) {

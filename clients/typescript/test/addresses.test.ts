@@ -95,6 +95,15 @@ withPerson("Wrong requests are refused", async (ada, email, news) => {
   assert.equal((await tidings.findUser(ada))?.email, email);
 });
 
+withPerson("A missing id names no account", async (_, email, news) => {
+  const to = { external_id: "undefined", email };
+  const missing = { code: "invalid_request", message: /text of a missing value/ };
+  await assert.rejects(tidings.identify("undefined", { email }), missing);
+  await assert.rejects(tidings.send(to, EMAIL), missing);
+  await assert.rejects(tidings.subscribe(news, to), missing);
+  assert.equal(await tidings.findUser("undefined"), undefined);
+});
+
 withPerson("A shared address chooses no account", async (ada, email) => {
   await tidings.identify(ada, { email, confirmed: true });
   await tidings.identify(`other-${ada}`, { email });

@@ -78,7 +78,13 @@ def incomplete_calls():
         (SEND, note | {"topic": "issue:17", "user_id": None}, "missing_recipient"),
         (SEND, note | {"topic": "issue:17", "to": {"followers": True}}, None),
         (SEND, note | {"to": {"followers": True}}, "invalid_request"),
+        (SEND, to | {"template_id": "welcome", "category": "general"}, "invalid_request"),
+        (SEND, to | {"template_id": "welcome", "confidential": True}, "invalid_request"),
+        (SEND, to | note | {"channel": "email", "also": ["push"]}, "invalid_request"),
+        (SEND, note | {"to": {"external_id": "None", "email": fresh_address()}}, "invalid_request"),
+        (SEND, note | {"to": [{"external_id": "undefined", "email": fresh_address()}]}, "invalid_request"),
         (TOKEN, {}, "missing_scopes"),
+        (TOKEN, {"scopes": None}, "missing_scopes"),
         (TOKEN, {"recipient": None}, "invalid_request"),
         (TOKEN, {"scopes": ["notifications:read"]}, None),
     ]

@@ -13,6 +13,7 @@ Json = dict[str, Any]
 _CHANNELS = {"email": "email", "phone": "sms"}
 """The fields with an address, each with the channel that uses it."""
 _DETAILS = ("name", *_CHANNELS, "locale", "time_zone")
+_MISSING_IDS = ("None", "null", "undefined", "NaN", "[object Object]")
 
 
 class FakeUsers:
@@ -34,13 +35,13 @@ class FakeUsers:
         return self.identify(dict.fromkeys(_DETAILS) | details | {"external_id": external_id})
 
     def identify(self, request: Json) -> Json:
-        _check_confirmation(request, "$")
+        _check_details(request, "$")
         return self._store_account(request)
 
     def check_recipient(self, to: object, channels: Collection[str], field: str) -> None:
-        """Refuse a confirmation of nothing, and a shared address that would choose the user for a channel."""
+        """Refuse wrong details, and a shared address that would choose the user for a channel."""
         named = _as_recipient(to)
-        _check_confirmation(named, field)
+        _check_details(named, field)
         addresses = _addresses_in(named)
         if named.get("external_id") or not addresses or set(channels) <= {*map(_CHANNELS.get, addresses)}:
             return
@@ -68,7 +69,7 @@ class FakeUsers:
 
     def subscribe(self, audience: str, request: Json, *, subscribed: bool) -> Json:
         to = request["to"]
-        _check_confirmation(_as_recipient(to), "$.to")
+        _check_details(_as_recipient(to), "$.to")
         addresses = _addresses_in(_as_recipient(to))
         channel = request.get("channel", "sms" if [*addresses] == ["phone"] else "email")
         user = self._store_subscriber(to, channel) if subscribed else self._find_recipient(to)
@@ -250,7 +251,10 @@ def _normalise_address(address: str) -> str:
     return parseaddr(address)[1].lower() if "@" in address else address.replace(" ", "")
 
 
-def _check_confirmation(named: Json, path: str) -> None:
+def _check_details(named: Json, path: str) -> None:
+    if named.get("external_id") in _MISSING_IDS:
+        message = "This is the text of a missing value. Send the id of the account, if there is one"
+        raise invalid_field(f"{path}.external_id", message)
     if named.get("confirmed") and not _addresses_in(named):
         message = "There is no address to confirm. Add the `email` or `phone`, or leave out `confirmed`"
         raise invalid_field(f"{path}.confirmed", message)

@@ -23,7 +23,7 @@ from tidings_client.fake_replacements import FakeReplacements
 from tidings_client.fake_templates import FakeTemplates
 from tidings_client.fake_users import FakeUsers
 from tidings_client.known_fields import explain_unknown_field, unknown_fields
-from tidings_client.options import Channel, Priority, UserChanges, with_defaults
+from tidings_client.options import PROTECTIONS, Channel, Priority, UserChanges, with_defaults
 from tidings_client.sync import Tidings
 
 _NOWHERE = Target("", "")
@@ -55,6 +55,7 @@ class _Typed(msgspec.Struct):
     dedupe_key: str | None = None
     dedupe_seconds: int | None = None
     replace_key: Annotated[str, msgspec.Meta(min_length=1, max_length=255)] | None = None
+    content: dict[str, Any] | None = None
     email: _TypedEmail | None = None
     metadata: dict[str, str] = {}
     send_at: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
@@ -256,10 +257,8 @@ class FakeTidings:
             raise Refused(Problem(code="idempotency_key_reused", status=422, detail=message))
         if self._templates:
             self._templates.check(request)
-        fallback = request.get("fallback") or {}
-        channels = {request.get("channel"), *(request.get("also") or ()), fallback.get("channel")}
         for field, to in _list_recipients(request).items():
-            self._users.check_recipient(to, [one for one in channels if one], field)
+            self._users.check_recipient(to, _list_channels(request), field)
 
     def _accept_request(self, request: dict[str, Any]) -> dict[str, Any]:
         self._check_request(request)
@@ -354,6 +353,14 @@ def _list_recipients(request: dict[str, Any]) -> dict[str, object]:
     return {f"$.to[{index}]": one for index, one in enumerate(to)} if isinstance(to, list) else {"$.to": to}
 
 
+def _list_channels(request: dict[str, Any]) -> list[str]:
+    """The channels that a request names."""
+    fallback = request.get("fallback") or {}
+    return [
+        one for one in (request.get("channel"), *(request.get("also") or ()), fallback.get("channel")) if one
+    ]
+
+
 def _name_recipients(request: dict[str, Any]) -> set[str]:
     """A name for each recipient of a request. The followers of a topic have one together."""
     to = request.get("to", request.get("user_id"))
@@ -380,10 +387,21 @@ def _find_faults(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
         message, _, field = str(error).partition(" - at ")
         yield field.strip("`").removesuffix("[...]"), message
     yield from _faults_of_recipients(request)
+    yield from _faults_of_content(request)
+
+
+def _faults_of_content(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
     if ("template_id" in request) == ("content" in request):
         yield "$.template_id", "Give either `template_id` or `content`"
-    if "content" in request and request.get("variables"):
+    if "content" not in request:
+        for name in filter(request.get, PROTECTIONS):
+            yield f"$.{name}", f"The template decides this. Remove `{name}`, which is only for `content`"
+        return
+    if request.get("variables"):
         yield "$.variables", "Variables only work with a template"
+    for channel in _list_channels(request):
+        if not request["content"].get(channel):
+            yield f"$.content.{channel}", "This part is missing"
     match request:
         case {"content": {"email": dict() as email}} if not email.get("subject"):
             yield "$.content.email.subject", "An email needs a subject"
@@ -434,7 +452,9 @@ def _answer_other_call(kind: type, call: RecordedCall, route: list[str]) -> obje
     match route:
         case ["POST", "tokens"] if (call.body or {}).get("recipient", "") is None:
             raise invalid_field("$.recipient", "Give the user's id")
-        case ["POST", "tokens"] if {"scopes", "recipient"}.isdisjoint(call.body or ()):
+        case ["POST", "tokens"] if all(
+            (call.body or {}).get(name) is None for name in ("scopes", "recipient")
+        ):
             raise invalid_field("$.scopes", "List the `scopes`, or name a `recipient`", "missing_scopes")
         case [method, first, *rest] if method != "GET" and first in _STORING:
             return _build_plausible_response(kind, call.body, rest[-1] if rest else "")
