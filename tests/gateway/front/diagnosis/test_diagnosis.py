@@ -2,9 +2,11 @@
 
 import re
 from contextlib import AsyncExitStack
+from uuid import uuid4
 
 import msgspec
 import pytest
+from litestar import Litestar, Response, get
 from msgspec.structs import replace
 from prometheus_client import REGISTRY
 
@@ -13,9 +15,14 @@ from support.patience import patient
 from support.polling import eventually
 from support.ports import free_port
 from support.servers import SERVICE_SECRET
-from support.serving import service_process
+from support.serving import service_process, serving
 from tidings.email.settings import EmailSettings
+from tidings.kit.data_format import DATA_FORMAT
+from tidings.kit.diagnosis.api import PROCESS
 from tidings.kit.diagnosis.findings import Area, Diagnosis
+from tidings.kit.diagnosis.reports import ProcessReport, process_reports
+from tidings.kit.ids import now
+from tidings.kit.redis.cache import open_redis
 
 pytestmark = pytest.mark.expensive
 
@@ -92,6 +99,28 @@ async def test_worker_with_another_setting(open_gateway, world):
             return any("staging.acme.com" in one.detail and len(one.processes) == 1 for one in found)
 
         await eventually(noticed)
+
+
+@pytest.mark.parametrize("shares_redis", [True, False])
+async def test_worker_that_reports_during_the_diagnosis(open_gateway, world, shares_redis):
+    """A worker that has just started is only said to use another Redis if its report does not arrive."""
+    process = f"new:{uuid4()}"
+    report = ProcessReport(service="email", process=process, data_format=DATA_FORMAT, at=now())
+
+    @get("/diagnosis")
+    async def diagnose() -> Response[list[str]]:
+        if shares_redis:
+            await process_reports(redis).put(report.name, report)
+        return Response([], headers={PROCESS: process})
+
+    async with (
+        open_redis(world.cache_url) as redis,
+        serving(Litestar([diagnose], logging_config=None), free_port(), with_fast_path=False) as email_url,
+        open_gateway(cache_url=world.cache_url, email_url=email_url) as gateway,
+    ):
+        findings = (await diagnosis_of(gateway)).findings
+        await process_reports(redis).withdraw(report.name)
+    assert any(f"{process} uses another Redis" in one.detail for one in findings) is not shares_redis
 
 
 async def test_postgresql_without_fsync(open_gateway):

@@ -89,9 +89,21 @@ class DiagnosisCollector:
         if reports is None:
             every.append(_missing_reports_finding(configured=self._cache_url is not None))
         else:
+            reports += await self._read_late_reports(responded, reports)
             every.extend(check_processes(reports, responded, many_databases={"outbox"}))
         findings = merge_findings(every)
         return Diagnosis(severity=worst(findings), checked_at=now(), findings=findings)
+
+    async def _read_late_reports(
+        self, responded: Mapping[str, str | None], reports: Iterable[ProcessReport]
+    ) -> list[ProcessReport]:
+        """The reports that `reports` lacks because their processes were starting when it was read."""
+        missing = {(service, process) for service, process in responded.items() if process is not None}
+        missing -= {(one.service, one.process) for one in reports}
+        if not missing:
+            return []
+        later = await self._read_process_reports() or ()
+        return [one for one in later if (one.service, one.process) in missing]
 
     async def _read_process_reports(self) -> list[ProcessReport] | None:
         """Read the reports that the services' processes store in Redis; None without Redis."""
