@@ -344,7 +344,7 @@ def _require_stopped(before: Path, new: Path, settings: Settings) -> None:
     if any(_listens(before, settings.port(name)) for name in PORTS):
         raise Failure(
             f"{before.name} is running, and {new.name} cannot run beside it. Nothing has changed. "
-            "Stop Tidings on every server, with `systemctl stop tidings.target` or your own command. "
+            "Stop Tidings on every server, with `systemctl stop 'tidings@*'` or your own command. "
             "Then take a backup, and deploy again (docs/upgrading.md)."
         )
 
