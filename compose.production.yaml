@@ -6,6 +6,10 @@
 # .env         names the installation, its image and its ports (docs/compose.md#the-file-env).
 # tidings.env  contains your settings, with the list of optional services.
 # secrets/     contains a file for each secret. Each service only gets its own files, and the shared ones.
+#              Do not put symbolic links into it, because the containers cannot read files outside that folder.
+#
+# In .env, HOST_PORT_PUSH and HOST_PORT_CONSOLE set the local ports of these services. SMS_REPLICAS, CHAT_REPLICAS and
+# OUTBOX_REPLICAS set the number of processes of these services, which is 2 by default.
 
 # Not COMPOSE_PROJECT_NAME, which would give the trial in compose.yaml the same name.
 name: ${PROJECT_NAME:-tidings}

@@ -28,12 +28,16 @@ settings: {}
 
 # Each key of the Secret is a file that is found by its name, such as email_smtp_password, sms_providers.toml or
 # POSTMARK_SERVER_TOKEN. A pod gets only the files of its service, in /run/secrets/tidings.
+# If your OpenTelemetry collector needs credentials, put them into the key OTEL_EXPORTER_OTLP_HEADERS.
 secrets:
   # The name of a Secret in this namespace, for example from
   #   kubectl create secret generic tidings --from-file=secrets/
+  # Tools that use `helm template`, such as Argo CD, cannot read an existing Secret, so they cannot warn you that a key
+  # or the mail server's settings are missing.
   existing: ""
   # Or the values themselves, by key. The chart creates a Secret from them.
   values: {}
+  # If the Secret also contains keys of other programs, list Tidings' keys here.
   # If you list keys of the existing Secret, pods get no others, and need no init container. A listed key that does not
   # begin with a service's name goes to every pod. But the console, the intake and the outbox relay never get
   # service_secret, broker_url or cache_url.
@@ -47,6 +51,7 @@ optionalServices: []
 readyMadeTemplates: false
 
 # With autoscaling, `replicas` of email, push, inbox, sms and chat has no effect.
+# To turn off the console or the SMTP intake, set services.console.replicas or services.intake.replicas to 0.
 services:
   gateway:
     replicas: 2

@@ -110,7 +110,12 @@ def _options() -> argparse.Namespace:
     parser.add_argument(
         "--install-only",
         action="store_true",
-        help="on a new server, only install the command `tidings`, for example to restore a backup",
+        help="on a new server, only install the command `tidings`, for example to restore a backup. "
+        "To pass options such as --prefix to `tidings init database`, set up the database by hand. "
+        "Do not create the file admin_database_url, and deploy with --install-only. On the server, run "
+        "`tidings init secrets` and `tidings init database`, each with `--folder /etc/tidings/secrets`. "
+        "The command is in /opt/tidings/current/bin. If you do not use RabbitMQ, add --broker to "
+        "`init database`. Then deploy again",
     )
     return parser.parse_args()
 
