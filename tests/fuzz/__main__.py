@@ -1,4 +1,9 @@
-"""Runs each parser's properties with new seeds until its CPU time is up. Exits with 1 if one fails."""
+"""Runs each parser's properties with new seeds until its CPU time is up. Exits with 1 if one fails.
+
+Turn each failure that this finds into an ordinary test. If a parser catches every exception, fuzz the code
+inside its `try`. For a new parser, add sample inputs to `benchmarks/parsers`. `benchmarks/growth.py` then
+checks that its cost grows linearly with the input's size.
+"""
 
 import argparse
 import os

@@ -1,4 +1,9 @@
-"""One running system for all rules."""
+"""One running system for all rules.
+
+Each test runs its rule on each channel, and for each way to send a notification. If you add a way to send
+notifications, list it in `ways.py`. If you add a place that shows them, list it in `readers.py`. Add a new
+client or protocol to `open_entry_points` in `entry_points/senders.py`.
+"""
 
 from collections.abc import AsyncIterator, Iterator
 from urllib.parse import urlsplit

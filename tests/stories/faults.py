@@ -1,4 +1,9 @@
-"""Fixed stories: one for each fault that Tidings once had. A story that fails can be pasted here."""
+"""Fixed stories: one for each fault that Tidings once had. A story that fails can be pasted here.
+
+If the story needs a retry within seconds, add it to the list `HICCUPS`. If the manual allows two outcomes,
+use `world.doubts` to let the model accept either. Use it sparingly, because accepting two outcomes can hide
+a bug.
+"""
 
 from stories.steps.actions import Cancel, CancelFor, Correct, Erase, Remove, Repeat, Replay, Steer
 from stories.steps.facts import (

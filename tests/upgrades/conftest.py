@@ -1,4 +1,12 @@
-"""A database of the first release, and the code of each earlier release."""
+"""A database of the first release, and the code of each earlier release.
+
+After a release:
+
+In `tests/upgrades`, set `PREVIOUS` to the release's commit, and keep the former value in `RELEASES`. Add the
+release's new data to `test_upgrade_after_a_stop`. In `test_effects.py` and `test_script_effects.py`, move
+`CHANGED` into `RELEASED`. `test_stop.py` and `test_accepted_work.py` continue to test against 1.4. If the
+data format has not changed, make `test_rolling_deploy` start from `PREVIOUS`.
+"""
 
 import asyncio
 import subprocess

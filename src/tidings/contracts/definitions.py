@@ -1,4 +1,21 @@
-"""The types with which the contract of a channel declares the channel and its kind of address."""
+"""The types with which the contract of a channel declares the channel and its kind of address.
+
+If a new channel has a new kind of address, add these:
+
+- An `AddressKind` in the channel's contract, and its `Reason` in `contracts/codes.py`.
+- A new field wherever `contracts/recipients.py`, `contracts/users/people.py` and
+  `contracts/users/suppressions.py` have a `phone` field. Ignore the `phones` fields.
+- A migration like `users/migrations/0015_phones.sql`, and an index in the same folder's `indexes.sql`. Add
+  the column to the trigger `end_confirmations`. Add the new kind to each function in `users/schema.sql` that
+  mentions `phone`, except those that handle replies. Keep the functions' old signatures too, because the
+  previous release still calls them.
+- The new kind wherever `phone` appears in the SQL of the files in `SQL_WITH_EACH_KIND`
+  (`tests/architecture/test_layout.py`).
+- A pattern in `mask_address` (`kit/telemetry/logs.py`).
+
+After these steps, some features still support only email addresses and phone numbers: list filters, search,
+CSV columns, `/v1/suppressions/check` and suppression by delivery reports.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field

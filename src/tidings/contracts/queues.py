@@ -1,4 +1,10 @@
-"""The names of queues and exchanges, and the routes between them (docs/design/queues.md)."""
+"""The names of queues and exchanges, and the routes between them (docs/design/queues.md).
+
+A message waits for its retry in the broker, so workers can retry without the gateway. RabbitMQ expires
+messages only at the head of a queue, so each retry delay needs its own waiting queue.
+
+Waiting queues are named after their delays, so all processes need the same `TIDINGS_RETRY_DELAYS`.
+"""
 
 from collections.abc import Collection
 from typing import Annotated

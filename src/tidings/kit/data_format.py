@@ -1,4 +1,18 @@
-"""The format of stored data and messages. Processes with different formats must not run together."""
+"""The format of stored data and messages. Processes with different formats must not run together.
+
+To upgrade to a new major version, you must stop Tidings first. However, Helm and hosting platforms start new
+processes while the old ones still run. So each process reports its data format in Redis, and a new process
+waits until none reports an older format.
+
+To raise the data format:
+
+1. Raise `DATA_FORMAT` (`kit/data_format.py`).
+2. Make sure that the previous release cannot start on the new schemas. `kit/postgres/ledger.py` shows how
+   this is done for 1.x. The scripts in `deploy` tell the operator to stop Tidings only if the major version
+   changes.
+3. In `tests/upgrades/test_stop.py`, test that the two releases never run together, whichever starts first.
+   Announce the new format in CHANGELOG.md.
+"""
 
 from collections.abc import Sequence
 from typing import Final

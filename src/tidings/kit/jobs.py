@@ -2,6 +2,16 @@
 
 Several processes run the same jobs. Each step locks or leases the rows that it works on, so if a process is
 killed, another one continues.
+
+To add a background job:
+
+1. Write a step: an `async` function that does some work, and returns `True` if there may be more. The step
+   must lock or lease its rows, because every process of the service runs it.
+2. Add a `Job` to the `app.py` of the service, or of the gateway's group.
+   Schedule the job with `due` rather than `every` if you can, because `due` causes no extra queries while
+   Tidings is idle.
+3. If the job polls for a change by becoming due repeatedly, give it `polls=True`. Otherwise the story tests
+   wait forever for the job to finish.
 """
 
 import asyncio

@@ -1,4 +1,11 @@
-"""The settings of a service, read once from `TIDINGS_...` variables and the secrets folder when it starts."""
+"""The settings of a service, read once from `TIDINGS_...` variables and the secrets folder when it starts.
+
+To add a setting:
+
+1. Add a field to the service's class in `settings.py`: `Annotated[<type>, about(<description>, <example>)]`,
+   with limits such as `ge=1`, and a default if there is a good one.
+2. If `tidings up` has to choose the value, add it to `cli/up/environment.py`.
+"""
 
 import os
 import typing

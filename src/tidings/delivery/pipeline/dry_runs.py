@@ -2,6 +2,10 @@
 
 A dry run bypasses the queue, where it would wait behind a backlog. A rejection is a part of its result,
 because an error would hide the steps before it.
+
+Each delivery step adds its decision to a trace, without personal data. `tidings explain` shows that trace. A
+dry run uses the same code as a real send, and stops just before the claim. A separate implementation would
+soon behave differently.
 """
 
 from dataclasses import dataclass

@@ -1,4 +1,8 @@
-"""A circuit breaker for each provider: it opens after failures, is then probed, and closes gradually."""
+"""A circuit breaker for each provider: it opens after failures, is then probed, and closes gradually.
+
+Circuit breaker libraries just count exceptions, so a few full mailboxes would stop all email. That is why
+Tidings has its own breaker.
+"""
 
 from collections import deque
 from collections.abc import Callable

@@ -1,4 +1,7 @@
-"""Limits on a provider's use, per second and per day. Redis counts for all workers together."""
+"""Limits on a provider's use, per second and per day. Redis counts for all workers together.
+
+While Redis is down, these limits are not enforced, because the provider still enforces its own.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection

@@ -10,6 +10,9 @@
     RECIPIENT    any                no other message
 
 Only the first rejection of a message counts for a row.
+
+A rejection often does not show whom it affects. `550 Unable to relay` can mean that the login is missing, or
+just that one recipient is outside the company.
 """
 
 from collections.abc import Callable

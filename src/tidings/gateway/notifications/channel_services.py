@@ -1,4 +1,11 @@
-"""Client of the services that deliver: dry runs, and the content of messages."""
+"""Client of the services that deliver: dry runs, and the content of messages.
+
+For a notification with a template, Tidings stores only the variables and the template's version. When you
+ask to see the message, Tidings renders it again. A stored email would be far larger, and would have to be
+redacted too.
+
+The content that you see can differ a little from the message that arrived.
+"""
 
 from collections.abc import Mapping
 from datetime import datetime

@@ -1,4 +1,10 @@
-"""Migrations: SQL files that update a service's schema. Each runs once, in the order of its number."""
+"""Migrations: SQL files that update a service's schema. Each runs once, in the order of its number.
+
+If several statements need the same long subquery, it becomes an SQL function.
+PostgreSQL inlines such a function only if it returns a table, is declared `language sql stable`, and has no
+`set` clause and no `strict`. Changing a function needs a migration. A caller's `for update` does not lock
+the rows that the function reads.
+"""
 
 import asyncio
 import os

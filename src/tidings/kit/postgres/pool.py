@@ -1,4 +1,12 @@
-"""A pool of connections to PostgreSQL that stays small, and also works if the server allows only a few."""
+"""A pool of connections to PostgreSQL that stays small, and also works if the server allows only a few.
+
+The cheapest hosting plans allow about 20 database connections, and two copies of Tidings run during a
+deploy. So a connection pool grows only when callers are waiting for a connection. Each service has its own
+pool. With a shared pool, a service could hold the last connection while waiting for another service that
+needs a connection too.
+
+Statements wait a little at the start of a burst.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable

@@ -1,4 +1,8 @@
-"""Looks up contacts: in Redis, and the missing ones with one statement in PostgreSQL."""
+"""Looks up contacts: in Redis, and the missing ones with one statement in PostgreSQL.
+
+Workers read contacts from Redis, where the user service keeps them for a minute. Writes that turn the cache
+off take a second longer. If Redis loses data unnoticed, an old contact can be used for a minute.
+"""
 
 import secrets
 from collections.abc import Awaitable, Callable, Collection, Mapping

@@ -1,4 +1,8 @@
-"""Creates, changes, rotates and revokes API keys, and checks the caller's permission."""
+"""Creates, changes, rotates and revokes API keys, and checks the caller's permission.
+
+An API key keeps its id when you edit it, because notifications, idempotency keys and callback endpoints
+belong to that id.
+"""
 
 from collections.abc import Sequence
 from contextlib import suppress

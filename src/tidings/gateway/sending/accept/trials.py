@@ -1,4 +1,14 @@
-"""Renders a notification when it is accepted, so that its caller learns of values that do not fit."""
+"""Renders a notification when it is accepted, so that its caller learns of values that do not fit.
+
+Only rendering shows whether a request's variables fit the template. So the gateway renders each notification
+before accepting it, and discards the result. If the template prints a variable that is missing, the request
+fails, because an email to "Dear ," is worse than none. In a condition, a missing field counts as false,
+because JSON often leaves out optional fields. Tidings never guesses what ambiguous input means, because a
+wrong guess is only noticed after the send.
+
+Notifications are rendered twice. If a new template version misspells a field, the gateway rejects the
+requests that use it. Rejected requests do not become dead letters, so you cannot replay them.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence

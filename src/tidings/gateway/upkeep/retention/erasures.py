@@ -1,4 +1,8 @@
-"""Polls the user service for erased users, cancels their waiting notifications, and redacts their history."""
+"""Polls the user service for erased users, cancels their waiting notifications, and redacts their history.
+
+An erasure removes the content of notifications but keeps their rows, so that the counts still add up. An
+alternative is to encrypt each user's data and delete the key, but that would slow down every search.
+"""
 
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
