@@ -114,7 +114,11 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
     attachment_megabytes: Annotated[
         int,
         about(
-            "MiB of large attachments that a worker sends at the same time, for each priority", "15", ge=10
+            "MiB of large attachments that a worker sends at the same time, for each priority; if you raise "
+            "it, raise the worker's memory too; it does not cover `data:` images in the HTML, so attach "
+            "large images instead",
+            "15",
+            ge=10,
         ),
     ] = 15
 

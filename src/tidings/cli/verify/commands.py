@@ -68,6 +68,9 @@ async def verify(
     sends at most three emails, one text message or one push notification, and waits for their reports. You
     need a live API key with the role `admin`.
 
+    The emails come from your default sender, and ignore lanes, pauses and budgets. If the provider rejects
+    them, Tidings does not try another. Suppressions and opt-outs still apply.
+
     \b
     Exit codes, as for `tidings doctor`:
       0  no step failed, but some may not be checked

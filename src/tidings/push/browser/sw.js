@@ -11,6 +11,10 @@
  *     { type: "tidings:subscription", subscription, replaced }          the browser changed its subscription
  *
  * With ?register=/path in the worker's URL, a changed subscription is posted to that path, with cookies.
+ *
+ * If you write your own service worker, it gets one JSON object with the content, `notification_id` and
+ * `engagement_url`. Post {"event": "displayed"} or {"event": "clicked", "action": "track"} to
+ * `engagement_url` within 30 days. This request needs no API key.
  */
 "use strict";
 

@@ -31,7 +31,9 @@ class SmsProviderFields(ProviderConfig, frozen=True, kw_only=True):
     """
     advertising_from: list[AdvertisingSender] = []
     """Your numbers, names, AWS pools or Twilio messaging services that never send required categories, so
-    that a STOP to one of them does not stop one-time codes. This field selects no sender.
+    that a STOP to one of them does not stop one-time codes. This field selects no sender. To advertise in a
+    category other than `marketing`, give the category a named sender, and list the sender's number here. If
+    the sender is an AWS phone pool, also list each of its numbers.
     """
 
     @property

@@ -52,7 +52,10 @@ class SmtpConfig(ProviderConfig, frozen=True, kw_only=True, tag="smtp"):
     data_seconds: Annotated[float, Meta(gt=0)] = 600.0
     """The time limit for the response to a message. A short one causes duplicates (RFC 5321, 4.5.3.2.6)."""
     feedback_id: bool | None = None
-    """`false` leaves out the header `Feedback-ID`, for a relay that adds its own, as SES does."""
+    """`false` leaves out the header `Feedback-ID`, for a relay that adds its own, as SES does. To see each
+    broadcast's spam reports in Gmail's Postmaster Tools, verify your DKIM domain there. This works with
+    `smtp`, `mailgun` and `ses`, but not with SES over SMTP.
+    """
     reports: RelayReports | None = None
     """The webhook for a hosted relay's delivery reports. With a relay's preset, it only needs `secret`."""
 

@@ -44,7 +44,12 @@ class FcmConfig(ProviderConfig, frozen=True, kw_only=True, tag="fcm"):
     credentials_file: Annotated[str, Meta(min_length=1)]
     """The key of a service account (JSON)."""
     android_data_messages: bool = False
-    """Android apps get only data, and show the notification themselves."""
+    """Android apps get only data, and show the notification themselves. Offline phones then get their
+    notifications as Chrome does, and not only one. But if more than 100 notifications are waiting for a
+    phone, Google drops them all. Before you use this setting, release an app version that creates each
+    notification in `onMessageReceived`. Otherwise the app shows nothing. Your app finds the content in the
+    data fields `title`, `body`, `image`, `tag`, `sound`, `android_channel` and `badge`.
+    """
     url: Url = "https://fcm.googleapis.com"
     """The address of the API."""
 
