@@ -35,6 +35,7 @@ create index {name}_followed on {table} (check_at) where {answered} and check_at
 create index {name}_finished on {table} (finished_at) where finished_at is not null;
 """
 # Each block is one line, because some migration tools end a statement at a semicolon that ends a line.
+# If a tool splits at every semicolon, replace the blocks with a plain `revoke`.
 _REVOKE: Final = (
     "do $$ begin revoke all on {table} from {role}; exception when undefined_object then null; end $$;\n"
 )

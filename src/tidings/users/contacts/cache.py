@@ -1,7 +1,13 @@
 """Looks up contacts: in Redis, and the missing ones with one statement in PostgreSQL.
 
-Workers read contacts from Redis, where the user service keeps them for a minute. Writes that turn the cache
-off take a second longer. If Redis loses data unnoticed, an old contact can be used for a minute.
+Workers read contacts from Redis, where the user service keeps them for a minute. When a contact changes,
+deleting it from the cache is not enough, because a slow look-up could put the old version back. So before the
+change commits, the user service replaces the cached contact with an empty value, which look-ups do not
+overwrite. If Redis is not responding, the user service instead records in PostgreSQL that the whole cache is
+off for a while.
+
+Writes that turn the cache off take a second longer. If Redis loses data unnoticed, an old contact can be used
+for a minute.
 """
 
 import secrets

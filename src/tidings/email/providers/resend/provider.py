@@ -57,8 +57,7 @@ class ResendConfig(ProviderConfig, frozen=True, kw_only=True, tag="resend"):
     """The signing secret of the webhook's endpoint, which begins with `whsec_`."""
     batches: bool = True
     """Sends many bulk emails in one request. If its response is lost, Resend gets the same batch again for up
-    to 10 minutes. Meanwhile, a cancellation or an opt-out takes no email out of the batch. A batch of 50 may
-    arrive twice if a worker stops while sending it, or if Resend does not respond for 10 minutes.
+    to 10 minutes. Meanwhile, a cancellation or an opt-out takes no email out of the batch.
     """
 
 
