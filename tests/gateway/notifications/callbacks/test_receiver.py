@@ -20,11 +20,16 @@ pytestmark = pytest.mark.expensive
 
 
 @pytest.fixture
-def program(tmp_path: Path) -> Path:
-    """The receiver from the page as a file."""
+def port() -> int:
+    return free_port()
+
+
+@pytest.fixture
+def program(tmp_path: Path, port: int) -> Path:
+    """The receiver from the page as a file, changed only to listen on a free port."""
     (receiver,) = [block for block in blocks(ROOT / "docs/callbacks.md") if "def is_genuine" in block.text]
     path = tmp_path / "receiver.py"
-    path.write_text(receiver.text)
+    path.write_text(receiver.text.replace("8095", str(port)))
     return path
 
 
@@ -34,7 +39,7 @@ async def running(program: Path, port: int, secret: str) -> AsyncIterator[asynci
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         str(program),
-        env={"CALLBACK_SECRET": secret, "PORT": str(port)},
+        env={"TIDINGS_CALLBACK_SECRET": secret},
         stdout=asyncio.subprocess.PIPE,
     )
     assert process.stdout is not None
@@ -54,9 +59,10 @@ async def _listens(port: int) -> bool:
             return False
 
 
-async def test_receiver_from_docs_checks_signatures(open_own_gateway: OpenOwnGateway, program: Path) -> None:
+async def test_receiver_from_docs_checks_signatures(
+    open_own_gateway: OpenOwnGateway, program: Path, port: int
+) -> None:
     """The receiver in the docs accepts signed events once and in order, and rejects unsigned ones."""
-    port = free_port()
     async with (
         open_own_gateway(callback_hosts=(f"127.0.0.1:{port}",)) as own_gateway,
         own_gateway.caller() as caller,
