@@ -23,7 +23,7 @@ _EACH_MINUTE = f"FREQ=HOURLY;BYMINUTE={','.join(map(str, range(60)))}"
 _LINK = "\n\nUnsubscribe: {{ unsubscribe_url }}"
 _TEMPLATES = {
     "receipt": ("transactional", {"subject": "Your receipt", "markdown": "# Thank you\n\nOrder {{ mark }}"}),
-    "news": ("general", {"subject": "News", "text": "{{ mark }}-{{ person.number }}" + _LINK}),
+    "news": ("marketing", {"subject": "News", "text": "{{ mark }}-{{ person.number }}" + _LINK}),
     "comment": ("comments", {"subject": "A comment", "text": "{{ mark }}" + _LINK}),
     "comments": (
         "comments",
