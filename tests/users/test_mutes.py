@@ -217,6 +217,32 @@ async def test_one_click_at_a_shared_address(users, browser, add_user, clicking)
     assert [await is_stopped(users, one) for one in both.values()] == [True, True]
 
 
+@pytest.mark.parametrize("clicking", ["account", "guest"])
+async def test_one_click_stops_a_later_user_at_the_address(users, browser, add_user, clicking):
+    """The later user does not get the first one's other mutes, and can neither list nor remove this one."""
+    address = f"{uuid4().hex}@example.com"
+    ids = {"account": {"external_id": uuid4().hex}, "guest": {}}
+    first = await add_user(email=address, **ids.pop(clicking))
+    await change(users, first, add=[{"topic": "other/"}])
+    await click(browser, first, address)
+    later = await add_user(email=address.upper(), **ids.popitem()[1])
+    await change(users, later, remove=[NARROW])
+    assert await mutes(users, later) == [NARROW]
+    assert (await users.get(f"/users/{later}/mutes")).json()["mutes"] == []
+    await change(users, first, remove=[NARROW])
+    assert await mutes(users, later) == []
+
+
+async def test_one_click_moves_with_its_user(users, browser, add_user):
+    """The next owner of the old address is not stopped by a mute that they could never remove."""
+    address = f"{uuid4().hex}@example.com"
+    first = await add_user(email=address, external_id=uuid4().hex)
+    await click(browser, first, address)
+    await users.patch(f"/users/{first}", json={"email": f"new-{address}"})
+    later = await add_user(email=address, external_id=uuid4().hex)
+    assert [await is_stopped(users, one) for one in (first, later)] == [True, False]
+
+
 async def test_one_click_at_a_former_address(users, browser, add_user):
     """It holds at the address that got the email."""
     address = f"{uuid4().hex}@example.com"

@@ -214,6 +214,7 @@ CREATE TABLE mutes (
     muted_at timestamptz DEFAULT now(),
     CONSTRAINT mutes_pkey PRIMARY KEY (user_id, topic, category, channel)
 );
+CREATE INDEX mutes_by_address ON mutes (unsubscribed_address) WHERE (unsubscribed_address IS NOT NULL);
 
 
 CREATE TABLE opt_outs (
