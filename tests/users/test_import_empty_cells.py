@@ -60,6 +60,15 @@ async def test_empty_cells_clear(users, ada, cells):
     assert "adjustments" not in await imported(users, f"{HEADER}\n{ada}{cells}", **CLEAR)
 
 
+async def test_quiet_hours_keep_the_time_zone(users, ada):
+    """An empty cell does not shift a user's quiet hours to another time zone, and a warning says so."""
+    night = {"quiet_hours": [{"start": "22:00", "end": "07:00"}]}
+    await users.put(f"/users/{(await stored(users, ada))['id']}/preferences", json=night)
+    result = await tried_and_imported(users, f"email,time zone\n{ada},", **CLEAR)
+    assert result["adjustments"] == {"kept_values": 1}
+    assert (await stored(users, ada))["time_zone"] == "Asia/Tokyo"
+
+
 async def test_empty_cells_of_a_sheet_clear(users, ada):
     """A sheet clears like a CSV file."""
     sheet = as_xlsx(People=[["email", "plan", "name"], [ada, None, "Ada"]])

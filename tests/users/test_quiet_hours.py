@@ -1,6 +1,7 @@
 """Quiet hours need a time zone, and apply to the channels that they list."""
 
 from importlib.resources import files
+from uuid import uuid4
 
 import msgspec
 import pytest
@@ -35,14 +36,31 @@ async def test_time_zone_of_the_installation_is_enough(users_settings, service_t
         assert (await users.put(path, json={"quiet_hours": [NIGHT]})).status_code == 200
 
 
+@pytest.mark.parametrize("way", ["put", "patch", "identify"])
+async def test_time_zone_stays_while_there_are_quiet_hours(users, add_user, way):
+    """The rest of the request applies. Without quiet hours, the same request clears the time zone."""
+    name = uuid4().hex
+    user_id = await add_user(external_id=name, time_zone="Asia/Tokyo")
+    method, path, body = {
+        "put": ("PUT", f"/users/external/{name}", {}),
+        "patch": ("PATCH", f"/users/{user_id}", {"time_zone": None}),
+        "identify": ("POST", "/users/identify", {"external_id": name, "time_zone": None}),
+    }[way]
+    for hours, zone in (([NIGHT], "Asia/Tokyo"), ([], None)):
+        await users.put(f"/users/{user_id}/preferences", json={"quiet_hours": hours})
+        assert (await users.request(method, path, json=body | {"name": "Ada"})).status_code == 200
+        contact = (await users.get(f"/users/{user_id}/contact")).json()
+        assert (contact["name"], contact.get("time_zone")) == ("Ada", zone)
+
+
 @WAYS
-async def test_stored_quiet_hours_need_no_time_zone(users, add_user, method, query):
+async def test_stored_quiet_hours_need_no_time_zone(users, add_user, connection, method, query):
     """They can be sent back with other changes, also in another order, and can be removed."""
     user_id = await add_user(time_zone="Asia/Tokyo")
     path = f"/users/{user_id}/preferences{query}"
     noon = {"start": "12:00", "end": "13:00"}
     await users.request(method, path, json={"quiet_hours": [NIGHT, noon]})
-    await users.patch(f"/users/{user_id}", json={"time_zone": None})
+    await connection.execute("update users set time_zone = null where id = $1", user_id)  # as 1.x allowed
     for hours in ([noon, NIGHT | {"channels": ALL[::-1]}], [NIGHT], []):
         changed = await users.request(method, path, json={"push": False, "quiet_hours": hours})
         assert (changed.status_code, len(changed.json()["quiet_hours"])) == (200, len(hours))

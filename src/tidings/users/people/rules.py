@@ -49,6 +49,11 @@ def shown_to(caller: Principal, user: User, sent: NewUser | UserPatch) -> User:
     )
 
 
+def needs_time_zone(preferences: Mapping[str, Any]) -> bool:
+    """Whether a user's time zone can only be replaced. Clearing it would shift the user's quiet hours."""
+    return bool(preferences.get("quiet_hours"))
+
+
 def outgrows_limit(stored: object, changed: object) -> bool:
     """Whether a change takes attributes beyond their limit. Those that were stored larger can change."""
     return len(msgspec.json.encode(changed)) > MAX_ATTRIBUTES_BYTES >= len(msgspec.json.encode(stored))

@@ -173,6 +173,24 @@ async def test_schedule_follows_a_moving_recipient(
     assert (found["made"], found["skipped"]) == (0, 0)
 
 
+async def test_schedule_keeps_a_cleared_time_zone(
+    gateway: httpx.AsyncClient, add: Add, overdue: Overdue, world: World, admin: asyncpg.Connection
+) -> None:
+    """If the recipient loses the time zone, the schedule does not move to UTC, even when it is resumed."""
+    user_id = await world.add_user(email=fresh_address(), time_zone="Asia/Tokyo")
+    added = await add(
+        rrule="FREQ=DAILY", start_at_local=wall(days=3), time_zone=None, notification={"user_id": user_id}
+    )
+    path = f"/v1/schedules/{added['id']}"
+    await world.users.http.patch(f"/users/{user_id}", json={"time_zone": None})
+    await overdue(added["id"])
+    checked = "select due_at > now() from schedules where id = $1"
+    await eventually(lambda: admin.fetchval(checked, added["id"]))
+    for action in ("pause", "resume"):
+        assert (await gateway.post(f"{path}/{action}")).status_code == 200
+    assert (await gateway.get(path)).json()["next_at"] == added["next_at"]
+
+
 async def moved_by_14_hours(admin: asyncpg.Connection, schedule: dict[str, Any]) -> bool:
     query = "select next_at - $2::text::timestamptz = interval '14 hours' from schedules where id = $1"
     return bool(await admin.fetchval(query, schedule["id"], schedule["next_at"][0]))

@@ -84,7 +84,7 @@ class SchedulePlanner:
             Unprocessable: the schedule has no more occurrences, or its recipient does not exist any more.
             Unavailable: the user service has to be asked for the time zone, and is not responding.
         """
-        zone = await self._resolve_time_zone(stored.schedule.time_zone, stored.user_id)
+        zone = await self._resolve_time_zone(stored.schedule.time_zone, stored.user_id, stored.zone)
         return zone, _require_next_occurrence(stored.recurrence, zone)
 
     async def check_sender(self, stored: StoredSchedule, caller: Principal) -> None:
@@ -133,9 +133,11 @@ class SchedulePlanner:
             request, "", b"", caller, schedule_id=new_id(), occurs_at=occurs_at
         )
 
-    async def _resolve_time_zone(self, time_zone: str | None, user_id: str) -> ZoneInfo:
+    async def _resolve_time_zone(
+        self, time_zone: str | None, user_id: str, last_known: str | None = None
+    ) -> ZoneInfo:
         if time_zone is None:
-            return await self._resolver.recipients.zone_of(user_id)
+            return await self._resolver.recipients.zone_of(user_id, last_known)
         try:
             return zone_named(time_zone)
         except ValueError as error:

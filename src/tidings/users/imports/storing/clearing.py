@@ -19,6 +19,7 @@ from tidings.users.imports.reading.rows import Row
 from tidings.users.imports.storing.gaps import StoredUser
 from tidings.users.imports.storing.name_parts import has_whole_name, warn_of_removed_parts
 from tidings.users.merges.rules import has_attribute
+from tidings.users.people.rules import needs_time_zone
 
 
 def _joined_name(attributes: str) -> str:
@@ -93,7 +94,7 @@ class EmptyCellRule:
             emptied = row.emptied.difference(removed)
             for detail in _find_stored_values(emptied, user, [person, *given[user["id"]]]):
                 name = detail.removeprefix(ATTRIBUTE)
-                if reason := self._reason_to_keep(detail, is_replacing=row.line in replacing):
+                if reason := self._reason_to_keep(detail, user, is_replacing=row.line in replacing):
                     message = f"{name} is empty in this line, but the stored value stays. {reason.message}"
                     kept = advise(message, *reason.remedies, field=f"$.{detail}")
                     notes.append(at_line(row.line, kept, Adjustment.KEPT_VALUES))
@@ -103,7 +104,9 @@ class EmptyCellRule:
                     clearings.setdefault(row.line, Clearing(user["id"], [])).details.append(detail)
         return clearings, notes
 
-    def _reason_to_keep(self, detail: str, *, is_replacing: bool) -> FieldFault | None:
+    def _reason_to_keep(self, detail: str, user: StoredUser, *, is_replacing: bool) -> FieldFault | None:
+        if detail == "time_zone" and needs_time_zone(user["preferences"]):
+            return advise("The user's quiet hours need it")
         if detail in SINGLE_FIELDS:
             return advise(
                 "An import never removes an address or a phone number. To remove it, change the user"
