@@ -12,6 +12,8 @@ export type Shape =
 
 type Fault = [field: string, message: string];
 
+const OFFSET = /:\d\d([.,]\d+)? ?([Z+-]|UTC|GMT)/i;
+
 /** Throw `Refused` unless a body fits the description of its operation. */
 export function checkBody(operation: string, body: unknown): void {
   const shape = BODIES[operation];
@@ -50,13 +52,24 @@ export function checkContent(notification: Json): void {
   if (parts.email && !parts.email.text && !parts.email.html) reject("$.content.email", "Give `text` or `html`");
 }
 
+/** Throw `Refused` for a channel that is named twice. */
+export function checkChannels({ channel, also, fallback }: Json): void {
+  const named = ((also ?? []) as unknown[]).map((one, index): [string, unknown] => [`$.also[${index}]`, one]);
+  if (fallback) named.push(["$.fallback.channel", Object(fallback).channel]);
+  const seen = new Set([channel]);
+  for (const [field, one] of named) {
+    if (seen.has(one)) reject(field, `The channel ${one} is named twice`, "repeated_channel");
+    seen.add(one);
+  }
+}
+
 /** Throw `Refused` for a broadcast in the category `general`, with a raw tag, or with a broken link to unsubscribe. */
 export function checkBroadcast({ channel, content, category }: Json): void {
   if (category === "general") reject("$.notification.category", "Choose another category", "general_category");
   if (Object(content).fill_unsubscribe_url === false) return;
   for (const [name, text] of Object.entries(Object(Object(content)[`${channel ?? "email"}`]))) {
     const field = `$.notification.content.${channel ?? "email"}.${name}`;
-    const [tag] = /{{(?! unsubscribe_url }})[^{}]+}}|{%[^{}]+%}/.exec(`${text}`) ?? [];
+    const [tag] = /{{(?! unsubscribe_url }})[^{}]+}}|{%[^{}]+%}|\*\|[^|*\s][^|*]*\|\*/.exec(`${text}`) ?? [];
     if (tag) reject(field, `Recipients would see \`${tag}\` unchanged. Use a template`, "unfilled_tag");
     if (/(https?:\/\/(www\.)?|mailto:){{/i.test(`${text}`)) {
       reject(field, "The tag is a whole URL, so put nothing before it", "broken_unsubscribe_link");
@@ -64,14 +77,17 @@ export function checkBroadcast({ channel, content, category }: Json): void {
   }
 }
 
-/** Throw `Refused` for two times to be sent, a local time with an offset, or keys that do not fit together. */
-export function checkTime({ send_at, send_at_local, dedupe_key, dedupe_seconds, replace_key }: Json): void {
+/** Throw `Refused` for two times to be sent, a missing or surplus offset, or keys that do not fit together. */
+export function checkTime({ send_at, send_at_local, expires_at, dedupe_key, dedupe_seconds, replace_key }: Json): void {
+  for (const [name, time] of Object.entries({ send_at, expires_at })) {
+    if (time != null && !OFFSET.test(`${time}`)) reject(`$.${name}`, "The time needs a UTC offset", "naive_time");
+  }
   if (replace_key != null && dedupe_key != null) reject("$.replace_key", "Give either `replace_key` or `dedupe_key`");
   if (/^\s+$/.test(`${replace_key}`)) reject("$.replace_key", "A `replace_key` needs more than white space");
   if (dedupe_seconds != null && dedupe_key == null) reject("$.dedupe_seconds", "This needs a `dedupe_key`");
   if (send_at_local == null) return;
   if (send_at != null) reject("$.send_at_local", "Give either `send_at` or `send_at_local`, not both");
-  if (/:\d\d(\.\d+)?[Z+-]/i.test(`${send_at_local}`)) reject("$.send_at_local", "A local time has no offset");
+  if (OFFSET.test(`${send_at_local}`)) reject("$.send_at_local", "A local time has no offset");
 }
 
 /** `isPart`: the shape adds rules to another one, which knows all fields. */

@@ -5,7 +5,7 @@ import { FakeTemplates, type TemplatesFile } from "./fake-templates.js";
 import { FakeUsers } from "./fake-users.js";
 import { type Call, type Gateway, replaced } from "./gateway.js";
 import type { Operation, Schemas } from "./operations.js";
-import { checkBody, checkBroadcast, checkContent, checkRecipient, checkTime } from "./shapes.js";
+import { checkBody, checkBroadcast, checkChannels, checkContent, checkRecipient, checkTime } from "./shapes.js";
 import { type Json, kindOf } from "./values.js";
 
 type Request = Schemas["NotificationRequest"];
@@ -232,6 +232,7 @@ class FakeTidings {
     checkBody(SEND, request?.content ? { ...withRecipient, category: request.category ?? "general" } : withRecipient);
     checkContent(request);
     if (request.content && request.category == null) throw missingCategory();
+    checkChannels(request);
     checkRecipient(request);
     checkTime(request);
     if (request.request_id) this.#earlier(`notification ${request.request_id}`, request);

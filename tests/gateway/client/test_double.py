@@ -68,6 +68,7 @@ def incomplete_calls():
     """Calls, each with the code of its error."""
     to, content = {"to": fresh_address()}, {"content": {"email": HELLO}}
     note = content | {"category": "general"}
+    eleven = [{"name": "Host", "value": "db-1"}] * 11
     return [
         (SEND, to | note, None),
         (SEND, to | content, "missing_category"),
@@ -83,6 +84,16 @@ def incomplete_calls():
         (SEND, to | note | {"channel": "email", "also": ["push"]}, "invalid_request"),
         (SEND, note | {"to": {"external_id": "None", "email": fresh_address()}}, "invalid_request"),
         (SEND, note | {"to": [{"external_id": "undefined", "email": fresh_address()}]}, "invalid_request"),
+        (SEND, to | content | {"category": "Order updates"}, "invalid_request"),
+        (SEND, to | note | {"topic": "acme/"}, "invalid_request"),
+        (SEND, to | note | {"content": {"chat": {"title": "Down", "fields": eleven}}}, "invalid_request"),
+        (SEND, to | note | {"channel": "email", "also": ["email"]}, "repeated_channel"),
+        (SEND, to | note | {"channel": "email", "fallback": {"channel": "email"}}, "repeated_channel"),
+        (
+            SEND,
+            to | note | {"channel": "email", "fallback": {"channel": "push", "unless": "read"}},
+            "invalid_request",
+        ),
         (TOKEN, {}, "missing_scopes"),
         (TOKEN, {"scopes": None}, "missing_scopes"),
         (TOKEN, {"recipient": None}, "invalid_request"),
@@ -106,6 +117,7 @@ def broadcast_calls():
         (BROADCAST, broadcast("Hello"), None),
         (BROADCAST, broadcast("Hello", "general"), "general_category"),
         (BROADCAST, broadcast("Hi {{ name }}"), "unfilled_tag"),
+        (BROADCAST, broadcast("Hi *|FNAME|*"), "unfilled_tag"),
         (BROADCAST, broadcast("Hi {{ name }}", fill_unsubscribe_url=False), None),
         (BROADCAST, broadcast("Leave at {{unsubscribe_url}}"), "unfilled_tag"),
         (BROADCAST, broadcast("Leave at https://{{ unsubscribe_url }}"), "broken_unsubscribe_link"),
@@ -133,7 +145,9 @@ async def test_python_double_refuses_like_the_gateway(url):
 @pytest.mark.expensive
 async def test_typescript_double_refuses_like_the_gateway(url, tmp_path):
     """Both give the same code and field, and the same category to a broadcast."""
-    calls = incomplete_calls() + broadcast_calls()
+    note = {"to": fresh_address(), "content": {"email": HELLO}, "category": "general"}
+    times = [(SEND, note | {name: "2030-01-31T09:00:00"}, "naive_time") for name in ("send_at", "expires_at")]
+    calls = incomplete_calls() + times + broadcast_calls()
     await asyncio.to_thread(install, tmp_path)
     (tmp_path / "calls.mjs").write_text(PROGRAM)
     settings = {"TIDINGS_URL": url, "TIDINGS_API_KEY": API_KEY, "TIDINGS_PATIENCE": str(TIMEOUT)}

@@ -23,11 +23,12 @@ from tidings_client.fake_replacements import FakeReplacements
 from tidings_client.fake_templates import FakeTemplates
 from tidings_client.fake_users import FakeUsers
 from tidings_client.known_fields import explain_unknown_field, unknown_fields
-from tidings_client.options import PROTECTIONS, Channel, Priority, UserChanges, with_defaults
+from tidings_client.options import PROTECTIONS, Channel, Fallback, Priority, UserChanges, with_defaults
 from tidings_client.sync import Tidings
 
 _NOWHERE = Target("", "")
 _FOLLOWERS = {"followers": True}
+_MAX_CHAT_FIELDS = 10
 _NAMING = ("external_id", "email", "phone", "device")
 _STORING = {"users", "topics", "categories", "audiences", "callback-endpoints", "tokens"}
 
@@ -51,7 +52,9 @@ class _Typed(msgspec.Struct):
 
     request_id: str | None = None
     template_id: str | None = None
-    topic: str | None = None
+    category: Annotated[str, msgspec.Meta(pattern=r"^[a-z0-9][a-z0-9_.-]{0,99}$")] | None = None
+    topic: Annotated[str, msgspec.Meta(pattern=r"^.{1,200}(?<!/)(?<!/\*)$")] | None = None
+    fallback: Fallback | None = None
     dedupe_key: str | None = None
     dedupe_seconds: int | None = None
     replace_key: Annotated[str, msgspec.Meta(min_length=1, max_length=255)] | None = None
@@ -247,6 +250,7 @@ class FakeTidings:
             raise invalid_field(*fault)
         if "content" in request and "category" not in request:
             raise missing_category()
+        _check_channels(request)
         if request.keys().isdisjoint({"to", "user_id"}):
             message = (
                 'Name the recipient. To send to all followers of a topic, write `"to": {"followers": true}`'
@@ -361,6 +365,17 @@ def _list_channels(request: dict[str, Any]) -> list[str]:
     ]
 
 
+def _check_channels(request: dict[str, Any]) -> None:
+    named = {f"$.also[{index}]": one for index, one in enumerate(request.get("also") or ())}
+    if fallback := request.get("fallback"):
+        named["$.fallback.channel"] = fallback["channel"]
+    seen = [request.get("channel")]
+    for field, channel in named.items():
+        if channel in seen:
+            raise invalid_field(field, f"The channel {channel} is named twice", "repeated_channel")
+        seen.append(channel)
+
+
 def _name_recipients(request: dict[str, Any]) -> set[str]:
     """A name for each recipient of a request. The followers of a topic have one together."""
     to = request.get("to", request.get("user_id"))
@@ -405,6 +420,8 @@ def _faults_of_content(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
     match request:
         case {"content": {"email": dict() as email}} if not email.get("subject"):
             yield "$.content.email.subject", "An email needs a subject"
+        case {"content": {"chat": {"fields": list() as fields}}} if len(fields) > _MAX_CHAT_FIELDS:
+            yield "$.content.chat.fields", f"A chat message can have up to {_MAX_CHAT_FIELDS} fields"
 
 
 def _faults_of_times(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
