@@ -4,12 +4,11 @@ To upgrade to a new major version, you must stop Tidings first. However, Helm an
 processes while the old ones still run. So each process reports its data format in Redis, and a new process
 waits until none reports an older format.
 
-To raise the data format:
+The data format changes only with the major version. To raise it:
 
 1. Raise `DATA_FORMAT` (`kit/data_format.py`).
 2. Make sure that the previous release cannot start on the new schemas. `kit/postgres/ledger.py` shows how
-   this is done for 1.x. The scripts in `deploy` tell the operator to stop Tidings only if the major version
-   changes.
+   this is done for 1.x.
 3. In `tests/upgrades/test_stop.py`, test that the two releases never run together, whichever starts first.
    Announce the new format in CHANGELOG.md.
 """
@@ -20,7 +19,7 @@ from typing import Final
 from tidings.kit.telemetry.outage_logger import OutageLogger
 
 DATA_FORMAT: Final = 8
-"""Raise it if a release cannot run beside the previous one. Its upgrade is then a stop and a start."""
+"""The format of all releases with this major version. The scripts in `deploy` only compare versions."""
 STOP_OUTDATED: Final = (
     "Stop the processes of 1.x, which cannot run beside this release. The steps are in docs/upgrading.md"
 )
