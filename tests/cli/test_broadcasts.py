@@ -44,7 +44,7 @@ async def test_managing_a_broadcast(stack: Stack) -> None:
     assert "Warning: The text has no visible link to unsubscribe" in shown
     assert await ask("start", *news, "--dry-run", "--complete") == (0, shown)
     raw = [*news, "--subject", "Hi {{ name }}", "--dry-run"]
-    assert "unfilled_tag" in (await ask("start", *raw))[1]
+    assert "add --no-fill-unsubscribe-url (unfilled_tag)" in (await ask("start", *raw))[1]
     assert (await ask("start", *raw, "--no-fill-unsubscribe-url"))[0] == 0
     code, shown = await ask("start", *news, "--warm-up-growth", "2")
     assert (code, "Add --warm-up" in shown) == (2, True)

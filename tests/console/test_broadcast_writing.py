@@ -181,6 +181,19 @@ async def test_mistakes_are_explained_at_their_field(page, check, audience):
     await page.get_by_text("1 of 2 recipients has no value for person.plan").wait_for()
 
 
+async def test_unfilled_tag_names_the_checkbox(page, audience):
+    """The error for a tag in a literal text offers the form's control, and not the API's field."""
+    await page.goto(f"/broadcasts/new?audience={audience}&source=literal")
+    await press(page, "Continue")
+    await page.get_by_label("Subject", exact=True).fill("News")
+    await text_of(page).fill("Hi {{ name }}")
+    await press(page, "Continue", "Check before sending")
+    await page.get_by_text("To send all tags as they are, select the checkbox below").wait_for()
+    await page.get_by_label("Send all tags as they are").check()
+    await press(page, "Continue", "Check before sending")
+    await page.get_by_text("Nothing has been sent yet").wait_for()
+
+
 @pytest.mark.parametrize("words", [9_000, pytest.param(90_000, marks=pytest.mark.long)])
 async def test_pasted_html_replaces_the_text(stack, page, check, audience, words):
     """Long HTML is sent instead of the text, with fields in place of another product's placeholders."""

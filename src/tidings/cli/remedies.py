@@ -4,7 +4,11 @@ from collections.abc import Sequence
 
 from tidings.kit.errors import Remedy, split_at_remedies
 
-_OPPOSITES = {"confirmed": "--unconfirmed", "to_current_address": "--to-original-address"}
+_OPPOSITES = {
+    "confirmed": "--unconfirmed",
+    "to_current_address": "--to-original-address",
+    "content.fill_unsubscribe_url": "--no-fill-unsubscribe-url",
+}
 
 
 def word_for_command(message: str, remedies: Sequence[Remedy]) -> str:

@@ -14,6 +14,7 @@ from tidings.contracts.broadcasts import BroadcastPlan, NewBroadcastTest
 from tidings.contracts.codes import Status
 from tidings.contracts.explaining import Explanation
 from tidings.contracts.scopes import Scope
+from tidings.kit.errors import FieldFault
 
 REQUIRED: Final = "required_category"
 """The error if recipients cannot turn off the category. The person then has to confirm the category."""
@@ -97,10 +98,18 @@ async def send_test(context: RequestContext, content: BroadcastContent) -> StepV
 
 def rejected_step(rejection: Rejection, content: BroadcastContent) -> StepView:
     """The first step that has an error, with the errors by field."""
-    found = [(*locate_field(one.field), one.message) for one in rejection.errors]
+    found = [(*locate_field(one.field), _word_for_form(one)) for one in rejection.errors]
     step = min((one for one, _, _ in found), key=STEPS.index, default="check")
     faults = {content.shown_as(name): message for _, name, message in found}
     return StepView(step, faults or {"": rejection.detail})
+
+
+def _word_for_form(fault: FieldFault) -> str:
+    """The message of an error, with the form's checkbox in the place of the API's field."""
+    for remedy in fault.remedies:
+        if (remedy.parameter, remedy.value) == ("content.fill_unsubscribe_url", "false"):
+            return fault.message.replace(remedy.text, "select the checkbox below")
+    return fault.message
 
 
 async def written_faults(context: RequestContext, content: BroadcastContent) -> dict[str, str]:

@@ -12,6 +12,7 @@ _LOCAL = "This is not a local time such as `2027-01-31T09:00:00`, without an off
 MOMENT = "This is not a time with an offset, such as `2027-01-31T09:00:00Z`"
 _BASE64 = "This is not base64, such as `JVBERi0xLjc=`"
 _FROM = "Leave out `{}` to send from `TIDINGS_EMAIL_SENDER`, or give another address in `email.from`"
+_FOLLOWERS = "This request has one recipient, and cannot send to followers. Name a user in `to`"
 DEEPEST_HINT = 3
 """How many levels of objects are searched for a misplaced field."""
 _STEP = re.compile(r"\w+|\[(?:\d+|\.\.\.)\]")
@@ -33,6 +34,8 @@ def add_validation_hint(message: str, kind: object, path: str) -> str:
         )
         return _LOCAL if local else MOMENT
     if misplaced := _MISPLACED.fullmatch(message):
+        if (path.rpartition(".")[2], misplaced[1]) == ("to", "followers"):
+            return _FOLLOWERS
         return _explain_unknown_field(kind, misplaced[1]) or message
     refused = _REFUSED.fullmatch(message)
     values = _allowed_values_at(kind, path) if refused else ()

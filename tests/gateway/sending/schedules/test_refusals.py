@@ -41,6 +41,13 @@ async def test_schedule_lacks_a_value(gateway, new_schedule, changed, code, fiel
     assert (problem["status"], problem["code"], problem["errors"][0]["field"]) == (422, code, field)
 
 
+async def test_schedule_to_followers(gateway, new_schedule):
+    """The error says why a schedule lacks a field that a notification has."""
+    body = new_schedule(notification={"user_id": None, "to": {"followers": True}, "topic": "post:1"})
+    problem = (await gateway.post("/v1/schedules", json=body)).json()
+    assert (problem["status"], "cannot send to followers" in problem["detail"]) == (422, True)
+
+
 async def test_time_without_offset(gateway, new_schedule, world):
     """A time that the template would show in another zone needs its offset."""
     email = {"subject": "Table", "text": '{{ at|time("HH:mm", "Europe/Berlin") }}'}

@@ -134,8 +134,7 @@ def unknown_category_error(category_id: str, template_id: str | None) -> Unproce
     if template_id is not None:
         missing += f", which the template {template_id} names"
     message = (
-        f"{missing}. Choose one from GET /v1/categories, such as `security`, `transactional`, `general` or "
-        f"`marketing`, or add it with PUT /v1/categories/{category_id}"
+        f"{missing}. Choose one from GET /v1/categories, or add it with PUT /v1/categories/{category_id}"
     )
     return invalid_field("$.template_id" if template_id else "$.category", message, code="unknown_category")
 

@@ -9,11 +9,14 @@ from tidings.contracts.notifications import NewNotification
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.unsubscribe_tag import TAG, tag_warnings
 from tidings.gateway.sending.broadcasts.warnings import LINK_TAG, without_hidden_links
-from tidings.kit.errors import invalid_field
+from tidings.kit.errors import FieldFault, Unprocessable, invalid_field, suggest
 from tidings.rendering.lint.merge_tags import find_merge_tags
 from tidings.rendering.lint.source import collect_sources
 
 MAX_QUOTED: Final = 5
+_KEEP_TAGS: Final = suggest(
+    "content.fill_unsubscribe_url", "false", "set `content.fill_unsubscribe_url` to false"
+)
 _ANY_TAG: Final = re.compile(r"\{\{[^{}]{1,200}\}\}|\{%[^{}]{1,200}%\}")
 _PREFIXED_LINK: Final = re.compile(rf"(?i:(https?://(?:www\.)?|mailto:)){LINK_TAG.pattern}")
 
@@ -45,9 +48,10 @@ def _check_filled(field: str, text: str) -> None:
         message = (
             f"Recipients would see {', '.join(f'`{one}`' for one in tags[:MAX_QUOTED])} unchanged, because "
             f"only `{TAG}` is filled in without a template. Use a template, or remove the other tags. "
-            "To send all tags as they are, set `content.fill_unsubscribe_url` to false"
+            f"To send all tags as they are, {_KEEP_TAGS}"
         )
-        raise invalid_field(field, message, code="unfilled_tag")
+        fault = FieldFault(field=field, message=message, remedies=(_KEEP_TAGS,))
+        raise Unprocessable(message, code="unfilled_tag", errors=[fault])
 
 
 def _check_link(field: str, text: str) -> None:
