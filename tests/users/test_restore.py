@@ -85,6 +85,17 @@ async def test_mutes_need_their_user(databases):
     assert await databases.read("select user_id from mutes") == {("ada",)}
 
 
+async def test_unsubscription_of_a_newer_user_stays_with_the_address(databases):
+    """A mail program's mute becomes an opt-out, unless its user is in the backup."""
+    await databases.fill(
+        old="""insert into mutes values ({ada}, 'acme/', 'news', 'email', 'of ada'),
+            ({later}, 'acme/', 'news', 'email', 'of later'), ({later}, 'acme/', 'tips', 'email', null)"""
+    )
+    assert await databases.copy(store.copy_mutes) == 2
+    opt_outs = await databases.read("select subject, channel, category from opt_outs")
+    assert opt_outs == {(b"of later", "email", "news")}
+
+
 TERMS = [
     "now() + interval '1 day', null",
     "null::timestamptz, 'required'",

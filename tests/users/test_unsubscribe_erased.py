@@ -1,4 +1,4 @@
-"""The links of an erased user can opt their address out, and never in: it may be someone else's by then."""
+"""Links of an erased or unknown user can opt their address out, and never in: it may be someone else's."""
 
 import asyncio
 from uuid import UUID, uuid4
@@ -27,9 +27,11 @@ def address():
     return new_address()
 
 
-@pytest.fixture
-async def erased(users, add_user, address):
-    """The id of an erased user who had `address`."""
+@pytest.fixture(params=["erased", "lost in a restore"])
+async def erased(request, users, add_user, address):
+    """The id of a former user who had `address`."""
+    if request.param != "erased":
+        return uuid4()
     user_id = await add_user(email=address, name="Ada")
     (await users.delete(f"/users/{user_id}")).raise_for_status()
     return UUID(user_id)
@@ -41,7 +43,12 @@ async def test_unsubscribing_counts_for_the_address(users, add_user, *, address,
     """It reaches users who have the address now or later, is audited once, and restores nothing."""
     category = f"offers-{uuid4().hex}"
     (await users.put(f"/categories/{category}", json={"name": "Offers", "email": is_on})).raise_for_status()
-    other, before = await add_user(email=address), (await users.get(f"/users/{erased}")).json()
+
+    async def read_former_user():
+        return (await users.get(f"/users/{erased}")).json() | {"correlation_id": None}
+
+    other, before = await add_user(email=address), await read_former_user()
+    stranger = await add_user(email=new_address())
     await users.get(f"/users/{other}/contact")  # the cache must forget it
     path = unsubscribe_path(SERVICE_SECRET, erased, category, address=address, topic="workspace:4/issue:17")
     assert page_of(await users.get(path)).buttons == 1  # none for the workspace alone
@@ -53,7 +60,8 @@ async def test_unsubscribing_counts_for_the_address(users, add_user, *, address,
     for user_id in (other, await add_user(email=address)):
         contact = (await users.get(f"/users/{user_id}/contact")).json()
         assert contact["preferences"]["categories"][category]["email"] is False
-    assert (await users.get(f"/users/{erased}")).json() == before
+    assert await read_former_user() == before
+    assert (await users.get(f"/users/{stranger}")).json()["opt_outs"] == []
     query = {"subject": str(erased), "action": "preferences.changed"}
     (entry,) = (await users.get("/audit-log", params=query)).json()["entries"]
     assert (entry["actor"], entry["detail"]["refused"]) == ("recipient", [f"{category}/email"])

@@ -25,8 +25,9 @@ async def copy_opt_outs(old: DatabaseReader, database: Database) -> int:
 
 
 async def copy_mutes(old: DatabaseReader, database: Database) -> int:
-    """Copy the muted topics of the users who are in the backup."""
-    return await old.copy("table users.mutes", database, _ADD_MUTES)
+    """Copy muted topics. If a newer user's mail program asked for one, the address is opted out instead."""
+    count = await old.copy("table users.mutes", database, _ADD_MUTES)
+    return count + await old.copy("table users.mutes", database, _KEEP_UNSUBSCRIPTIONS)
 
 
 async def copy_suppressed_emails(old: DatabaseReader, database: Database) -> int:
@@ -117,6 +118,13 @@ from users.users join users.opt_outs on subject = uuid_send(merged_into)
 _IS_PRESENT = "exists (select from users where id = copied.user_id and erased_at is null)"
 _ADD_MUTES = f"""
 insert into mutes select * from {_rows_of("mutes")} as copied where {_IS_PRESENT} on conflict do nothing
+"""
+# A mute needs its user, so this does the same as an erasure.
+_KEEP_UNSUBSCRIPTIONS = f"""
+insert into opt_outs (subject, channel, category)
+select distinct unsubscribed_address, channel, category from {_rows_of("mutes")} as copied
+where unsubscribed_address is not null and not exists (select from users where id = copied.user_id)
+on conflict do nothing
 """
 _REMOVE_DESTINATIONS = f"""
 with gone as (

@@ -25,8 +25,8 @@ from tidings.contracts.topics import Mute, has_name, prefixes_of
 from tidings.contracts.users import Category, Contact, Preferences, User
 from tidings.contracts.users.choices import CategoryObstacle, Choices
 from tidings.contracts.users.consent import find_obstacle
-from tidings.kit.errors import Conflict
-from tidings.kit.ids import time_of
+from tidings.kit.errors import Conflict, NotFound
+from tidings.kit.ids import now, time_of
 from tidings.users.audiences.former_categories import FormerCategoryStore
 from tidings.users.categories.store import CategoryStore
 from tidings.users.opt_outs.opt_ins import channels_to, preferences_at
@@ -149,13 +149,12 @@ class PreferenceCentre:
 
         Raises:
             InvalidLink: the token was changed, or is for another purpose.
-            NotFound: there is no such user.
-            Gone: the user has been erased, and the link has no address.
+            Gone: the user has been erased or is unknown, and the link has no address.
         """
         if purpose == UNSUBSCRIBE and is_mute_link(self.secrets, token):
             purpose = MUTE
         link = read_link(self.secrets, purpose, token)
-        user = await self.people.user(link.user_id)
+        user = await self._read_linked_user(link.user_id)
         known = await self._list_categories()
         channels = self.channels
         if user.erased_at is not None or link.address_only:
@@ -190,6 +189,14 @@ class PreferenceCentre:
             address_only=link.address_only,
         )
 
+    async def _read_linked_user(self, user_id: UUID) -> User:
+        """A link outlives its user if an older backup is restored. The user then counts as erased."""
+        try:
+            return await self.people.user(user_id)
+        except NotFound:
+            at = now()
+            return User(id=user_id, preferences=Preferences(), created_at=at, updated_at=at, erased_at=at)
+
     async def choices(
         self,
         user_id: UUID,
@@ -200,7 +207,12 @@ class PreferenceCentre:
         include_obstacles: bool,
         topic: str | None = None,
     ) -> Choices:
-        """A user's preferences, with the categories of `senders`, or of all. Raises the errors of `open`."""
+        """A user's preferences, with the categories of `senders`, or of all.
+
+        Raises:
+            NotFound: there is no such user.
+            Gone: the user has been erased.
+        """
         user = await self.people.user(user_id)
         contact = await self.preferences.read_contact(user.id)
         wanted = locale or user.locale
