@@ -58,6 +58,7 @@ GATEWAY_STEPS: Final[_Steps] = {
     "ended sessions": access_store.end_sessions,
     "disabled or deleted callback endpoints": access_store.disable_endpoints,
     "finished or cancelled notifications": finished_store.finish_notifications,
+    "replayed dead letters": finished_store.mark_replayed,
     "ended broadcasts": finished_store.stop_broadcasts,
     "paused or ended schedules": finished_store.halt_schedules,
 }

@@ -37,7 +37,7 @@ async def summarise_changes(old: DatabaseReader, new: DatabaseReader) -> None:
     )
     if not counts:
         return
-    out("These changes since the backup were not copied, except for the opt-outs and mutes among them:")
+    out("These changes since the backup were not copied, except for opt-outs, mutes and finished replays:")
     table([(f"  {action}", f"{count:,}") for action, count in sorted(counts.items())])
     out("`tidings after-restore --old-database URL --list-changes` lists them.")
 

@@ -86,6 +86,32 @@ async def test_finishing_notifications(rows, old, reader):
     assert (await restored.changed(), count) == (ended, len(ended))
 
 
+async def test_marking_replayed_dead_letters(rows, old, reader):
+    """A dead letter counts as replayed unless its replay was lost with the old database."""
+    cases = {
+        "sent": {},
+        "cancelled": {"status": "cancelled"},
+        "sent by a second replay": {"status": "failed"},
+        "replayed before": {},
+        "still waiting": {"status": "queued"},
+        "failed again": {"status": "failed"},
+        "out of attempts": {"status": "dead_lettered"},
+        "in an inbox": {"channel": "inbox"},
+    }
+    originals = await old.add("notifications", alike(*cases, "never replayed"), status="failed")
+    replays = await old.add("notifications", cases, status="sent", replay_of=originals)
+    await old.add("notifications", alike("sent by a second replay"), status="sent", replay_of=replays)
+    before = {"replayed before": {"replayed_as": [new_id()]}}
+    letters = await rows.add("dead_letters", alike(*originals) | before, notification_id=originals)
+
+    counts = [await finished_store.mark_replayed(reader, rows.database) for _ in range(2)]
+
+    marked = {"sent", "cancelled", "sent by a second replay"}
+    assert (await letters.changed(), counts) == (marked, [len(marked), 0])
+    replayed_as = await letters.read("replayed_as")
+    assert all(replayed_as[name] == [replays[name]] for name in marked)
+
+
 async def test_halting_schedules(rows, old, reader):
     """A schedule stays active if it was in the old database, or was resumed after its pause."""
     cases = {

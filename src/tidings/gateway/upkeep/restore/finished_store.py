@@ -40,6 +40,11 @@ async def finish_notifications(old: DatabaseReader, database: Database) -> int:
     return count
 
 
+async def mark_replayed(old: DatabaseReader, database: Database) -> int:
+    """Mark the dead letters whose replay or repeat has finished in the old database; returns how many."""
+    return await old.copy(_FINISHED_REPLAYS, database, _MARK_REPLAYED)
+
+
 async def stop_broadcasts(old: DatabaseReader, database: Database) -> int:
     """Stop the broadcasts that have finished or were stopped in the old database; returns how many."""
     states = BroadcastStates(database, await open_recorder(database))
@@ -109,6 +114,27 @@ where id = any($1::uuid[]) and id between $2 and $3 and status = any($4::text[])
         )
     )
     and not (broadcast_id is null and id = any($5::uuid[]))
+"""
+# A replay that still waited, failed again or reached an inbox was lost with the old database, so its dead
+# letter is still needed, unless that replay was replayed in turn. The old dead letters may be discarded.
+_FINISHED_REPLAYS = f"""
+with recursive replays as (
+    select id, replay_of from gateway.notifications
+    where replay_of is not null
+        and status not in ('{"', '".join([*WAITING, Status.FAILED, Status.DEAD_LETTERED])}')
+        and not (channel = '{Channel.INBOX}' and status in ('{Status.SENT}', '{Status.DELIVERED}'))
+    union
+    select n.id, n.replay_of from replays join gateway.notifications n on n.id = replays.replay_of
+    where n.replay_of is not null
+)
+select replay_of as notification_id, array_agg(id order by id) as replayed_as from replays group by 1
+"""
+_MARK_REPLAYED = """
+update dead_letters d
+set replayed_as = copied.replayed_as, revision = d.revision + 1,
+    secrets_until = case when d.secrets_until is not null then now() end
+from jsonb_to_recordset($1) as copied (notification_id uuid, replayed_as uuid[])
+where d.notification_id = copied.notification_id and d.replayed_as = '{}'
 """
 _ENDED_BROADCASTS = f"select id from gateway.broadcasts where id = any($1::uuid[]) and not {IS_ONGOING}"
 _HALTED_SCHEDULES = """
