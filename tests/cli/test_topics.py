@@ -10,6 +10,7 @@ import pytest
 
 from support.commands import run_command
 from support.digests import close_digest
+from support.polling import eventually
 from support.stack import Stack
 from tidings.client import Tidings
 from tidings.contracts.users import NewCategory, NewUser
@@ -96,12 +97,6 @@ async def test_sending_to_a_list(team: Team) -> None:
 async def test_digests(team: Team) -> None:
     """A category gets a digest and keeps its other fields. Its events are shown as digested."""
     run, name, stack = team.run, team.name, team.stack
-    assert "2h" in await run("digests", "put", name, "--template", name, "--every", "2h")
-    (category,) = (one for one in json.loads(await run("digests", "list", "--json")) if one["id"] == name)
-    assert (category["name"], category["sms"]) == ("Comments", False)
-    frequency = ("digests", "frequency", name, team.ada)
-    assert [await run(*frequency), await run(*frequency, "--every", "week")] == ["default\n", "week\n"]
-
     send = (
         "send",
         "--external-id",
@@ -113,6 +108,19 @@ async def test_digests(team: Team) -> None:
         "--topic",
         team.topic,
     )
+
+    async def would_wait() -> bool:
+        return "would wait" in await run(*send, "--dry-run")
+
+    # The gateway caches categories. If it first met this one after the change, an older copy could follow.
+    assert not await would_wait()
+    assert "2h" in await run("digests", "put", name, "--template", name, "--every", "2h")
+    (category,) = (one for one in json.loads(await run("digests", "list", "--json")) if one["id"] == name)
+    assert (category["name"], category["sms"]) == ("Comments", False)
+    frequency = ("digests", "frequency", name, team.ada)
+    assert [await run(*frequency), await run(*frequency, "--every", "week")] == ["default\n", "week\n"]
+
+    await eventually(would_wait)
     first, _ = [json.loads(await run(*send, "--json", "--request-id", one))["id"] for one in (name, team.ada)]
     async with asyncpg.create_pool(stack.ready["database"], min_size=1) as database:
         await close_digest(database, first)
