@@ -29,26 +29,40 @@ async def test_quiet_hours_need_a_time_zone(users, add_user, method, query):
 
 
 async def test_time_zone_of_the_installation_is_enough(users_settings, service_token, add_user):
-    """Even UTC counts, if the setting names it."""
-    path = f"/users/{await add_user()}/preferences"
+    """Even UTC counts, if the setting names it. A user's own zone can then be cleared."""
+    path = f"/users/{await add_user()}"
     settings = msgspec.structs.replace(users_settings, default_time_zone="UTC")
     async with open_app(settings) as app, client_of(app, service_token("users")) as users:
-        assert (await users.put(path, json={"quiet_hours": [NIGHT]})).status_code == 200
+        assert (await users.put(f"{path}/preferences", json={"quiet_hours": [NIGHT]})).status_code == 200
+        for zone in ("Asia/Tokyo", None):
+            changed = await users.patch(path, json={"time_zone": zone})
+            assert (changed.status_code, changed.json().get("time_zone")) == (200, zone)
 
 
 @pytest.mark.parametrize("way", ["put", "patch", "identify"])
-async def test_time_zone_stays_while_there_are_quiet_hours(users, add_user, way):
-    """The rest of the request applies. Without quiet hours, the same request clears the time zone."""
+async def test_quiet_hours_are_not_left_without_a_time_zone(users, add_user, way):
+    """A null is refused while the user has them."""
     name = uuid4().hex
     user_id = await add_user(external_id=name, time_zone="Asia/Tokyo")
-    method, path, body = {
-        "put": ("PUT", f"/users/external/{name}", {}),
-        "patch": ("PATCH", f"/users/{user_id}", {"time_zone": None}),
-        "identify": ("POST", "/users/identify", {"external_id": name, "time_zone": None}),
+    method, path = {
+        "put": ("PUT", f"/users/external/{name}"),
+        "patch": ("PATCH", f"/users/{user_id}"),
+        "identify": ("POST", "/users/identify"),
     }[way]
+    for hours, code, zone in (([NIGHT], "missing_time_zone", "Asia/Tokyo"), ([], None, None)):
+        await users.put(f"/users/{user_id}/preferences", json={"quiet_hours": hours})
+        answer = await users.request(method, path, json={"external_id": name, "time_zone": None})
+        contact = (await users.get(f"/users/{user_id}/contact")).json()
+        assert (answer.json().get("code"), contact.get("time_zone")) == (code, zone)
+
+
+async def test_omitted_time_zone_stays_while_there_are_quiet_hours(users, add_user):
+    """The rest of the `PUT` applies. Without quiet hours, it clears the time zone."""
+    name = uuid4().hex
+    user_id = await add_user(external_id=name, time_zone="Asia/Tokyo")
     for hours, zone in (([NIGHT], "Asia/Tokyo"), ([], None)):
         await users.put(f"/users/{user_id}/preferences", json={"quiet_hours": hours})
-        assert (await users.request(method, path, json=body | {"name": "Ada"})).status_code == 200
+        assert (await users.put(f"/users/external/{name}", json={"name": "Ada"})).status_code == 200
         contact = (await users.get(f"/users/{user_id}/contact")).json()
         assert (contact["name"], contact.get("time_zone")) == ("Ada", zone)
 
@@ -61,6 +75,7 @@ async def test_stored_quiet_hours_need_no_time_zone(users, add_user, connection,
     noon = {"start": "12:00", "end": "13:00"}
     await users.request(method, path, json={"quiet_hours": [NIGHT, noon]})
     await connection.execute("update users set time_zone = null where id = $1", user_id)  # as 1.x allowed
+    assert (await users.patch(f"/users/{user_id}", json={"time_zone": None})).status_code == 200
     for hours in ([noon, NIGHT | {"channels": ALL[::-1]}], [NIGHT], []):
         changed = await users.request(method, path, json={"push": False, "quiet_hours": hours})
         assert (changed.status_code, len(changed.json()["quiet_hours"])) == (200, len(hours))

@@ -50,7 +50,7 @@ def shown_to(caller: Principal, user: User, sent: NewUser | UserPatch) -> User:
 
 
 def needs_time_zone(preferences: Mapping[str, Any]) -> bool:
-    """Whether a user's time zone can only be replaced. Clearing it would shift the user's quiet hours."""
+    """Whether clearing a user's time zone would shift the user's quiet hours."""
     return bool(preferences.get("quiet_hours"))
 
 
