@@ -58,8 +58,8 @@ async def after_restore(*, old_database: str | None, database: str | None, list_
 
     Run this after a snapshot or a point-in-time recovery, before you start the services. It pauses and lists
     all broadcasts that have not ended, and all overdue schedules, because they may have been sent or stopped
-    after the backup. You can run it again. Reads the variables of `tidings serve`, or
-    TIDINGS_GATEWAY_DATABASE_URL.
+    after the backup. It also cancels running replay jobs. You can run it again. Reads the variables of
+    `tidings serve`, or TIDINGS_GATEWAY_DATABASE_URL.
 
     With --old-database, it uses --database instead. It also copies later opt-outs, suppressions, erasures,
     changes of API keys and outcomes, and requeues the notifications that still wait. If the old server comes

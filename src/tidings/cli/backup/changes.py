@@ -23,7 +23,7 @@ NOT_TO_REPEAT: Final = frozenset(
         *("suppression.added", "suppression.extended", "suppressions.imported"),
         *("device.removed", "destination.removed"),
         *("notification.cancelled", "notifications.cancelled", "broadcast.paused", "broadcast.stopped"),
-        *("schedule.paused", "schedule.ended"),
+        *("schedule.paused", "schedule.ended", "replay_job.cancelled"),
         *("partition.dropped", "audit_entries.dropped", "provider.tested"),
     }
 )

@@ -19,6 +19,11 @@ def show_held_work(held: HeldWork) -> None:
     if held.schedules:
         schedules.show_list(held.schedules)
         out("`tidings schedules resume ID` continues a schedule from its next date. `end ID` ends it.\n")
+    for job_id in held.cancelled_replays:
+        out(
+            f"Cancelled the replay job {job_id}, because it may have continued or been cancelled after the "
+            "backup. To replay its remaining dead letters, start a new job."
+        )
     if held.overdue:
         out(
             f"Not paused: {counted(held.overdue, 'scheduled notification')} whose time has passed. Workers "

@@ -157,6 +157,31 @@ async def test_stopping_broadcasts(rows, old, reader):
     assert (await restored.changed(), count) == ({"stopped"}, 1)
 
 
+async def test_stopping_retried_broadcasts(rows, old, reader):
+    """A finished broadcast can still be retried, unless a retry after the backup has ended."""
+    cases = alike("retried", "retried before", "edited") | {"still retrying": {"status": "running"}}
+    restored = await rows.add("broadcasts", alike(*cases), status="finished", finished_at=PAST)
+    await old.add("broadcasts", with_ids(restored, cases), status="finished")
+    retry = {"action": "broadcast.retried", "subject": restored}
+    entries = await old.add("audit_log", alike(*cases) | {"edited": {"action": "broadcast.edited"}}, **retry)
+    await rows.add("audit_log", with_ids(entries, alike("retried before")), **retry)
+
+    counts = [await finished_store.stop_broadcasts(reader, rows.database) for _ in range(2)]
+
+    assert (await restored.changed(), counts) == ({"retried"}, [1, 0])
+    assert (await restored.read("status"))["retried"] == "stopped"
+
+
+async def test_cancelling_replay_jobs(rows):
+    """A replay job does not continue by itself, because it may have continued or ended after the backup."""
+    jobs = await rows.add("replay_jobs", {state: {"state": state} for state in ("running", "completed")})
+
+    held = await store.hold_work(rows.database)
+
+    assert held.cancelled_replays == [jobs["running"]]
+    assert await jobs.read("state") == {"running": "cancelled", "completed": "completed"}
+
+
 async def test_holding_and_releasing_work(rows):
     """Only what the broker should have waits for a requeue, and only halted broadcasts lose notifications."""
     broadcasts = await rows.add(

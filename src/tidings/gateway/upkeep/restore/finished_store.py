@@ -13,7 +13,7 @@ from tidings.contracts.decoding import known
 from tidings.contracts.messages import StatusEvent
 from tidings.gateway.notifications.states import SETTLED, WAITING, NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import span_of
-from tidings.gateway.sending.broadcasts.states import IS_ONGOING, STOP, BroadcastStates
+from tidings.gateway.sending.broadcasts.states import FINISHED, IS_ONGOING, REOPEN, STOP, BroadcastStates
 from tidings.gateway.sending.schedules.store import ScheduleStore
 from tidings.gateway.upkeep.restore.store import PAGE, open_recorder
 from tidings.kit.audit.store import ACTOR
@@ -46,12 +46,18 @@ async def mark_replayed(old: DatabaseReader, database: Database) -> int:
 
 
 async def stop_broadcasts(old: DatabaseReader, database: Database) -> int:
-    """Stop the broadcasts that have finished or were stopped in the old database; returns how many."""
+    """Stop the broadcasts that have finished or were stopped in the old database; returns how many.
+
+    A broadcast that was retried after the backup is stopped too, because its failures are outdated. Another
+    retry or a replay would send them twice.
+    """
     states = BroadcastStates(database, await open_recorder(database))
-    ongoing = [row["id"] for row in await database.fetch(f"select id from broadcasts where {IS_ONGOING}")]
-    ended = await old.fetch(_ENDED_BROADCASTS, ongoing)
+    [(entry_ids, subjects)] = await old.fetch(_RETRIES)
+    sendable = await database.fetch(_SENDABLE, entry_ids, subjects)
+    ended = await old.fetch(_ENDED_BROADCASTS, [row["id"] for row in sendable])
     async with database.transaction() as connection:
         for (broadcast_id,) in ended:
+            await states.apply(connection, REOPEN, broadcast_id)  # a finished one cannot be stopped
             await states.apply(connection, STOP, broadcast_id, actor=ACTOR, because=BECAUSE)
     return len(ended)
 
@@ -135,6 +141,15 @@ set replayed_as = copied.replayed_as, revision = d.revision + 1,
     secrets_until = case when d.secrets_until is not null then now() end
 from jsonb_to_recordset($1) as copied (notification_id uuid, replayed_as uuid[])
 where d.notification_id = copied.notification_id and d.replayed_as = '{}'
+"""
+_RETRIES = (
+    "select array_agg(id), array_agg(subject) from gateway.audit_log where action = 'broadcast.retried'"
+)
+_SENDABLE = f"""
+select id from broadcasts where {IS_ONGOING} or status = '{FINISHED}' and id::text in (
+    select subject from unnest($1::uuid[], $2::text[]) as retry (entry_id, subject)
+    where not exists (select from audit_log where id = retry.entry_id)
+)
 """
 _ENDED_BROADCASTS = f"select id from gateway.broadcasts where id = any($1::uuid[]) and not {IS_ONGOING}"
 _HALTED_SCHEDULES = """

@@ -19,6 +19,7 @@ from tidings.gateway.notifications.states import WAITING, NotificationStates, ma
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.broadcasts.store import BroadcastStore
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
+from tidings.gateway.sending.dead_letters.replays.store import ReplayStore
 from tidings.gateway.sending.schedules.store import ScheduleStore, StoredSchedule, pause_overdue
 from tidings.kit.audit.store import ACTOR, record
 from tidings.kit.formats.chunks import in_chunks
@@ -43,17 +44,22 @@ class HeldWork:
 
     `broadcasts` include those that were paused before the backup, because they may have been resumed since.
     `overdue` counts single scheduled notifications whose time has passed; these cannot be paused.
+    `cancelled_replays` are replay jobs. They cannot be paused either, but their dead letters stay.
     """
 
     broadcasts: list[Broadcast]
     schedules: list[Schedule]
     overdue: int
+    cancelled_replays: list[UUID]
     gateway_runs: bool
     newest_accepted_at: datetime | None
 
 
 async def hold_work(database: Database) -> HeldWork:
-    """Pause all broadcasts that have not ended, and overdue schedules. Repeating this changes nothing."""
+    """Pause ongoing broadcasts and overdue schedules, and cancel replay jobs. Repeating this is harmless."""
+    replays = [row["id"] for row in await database.fetch(_RUNNING_REPLAYS)]
+    for job_id in replays:
+        await ReplayStore(database).cancel(job_id, actor=ACTOR)
     recorder = await open_recorder(database)
     async with database.transaction() as connection:
         await BroadcastStates(database, recorder).pause_all(connection, BECAUSE, actor=ACTOR)
@@ -77,6 +83,7 @@ async def hold_work(database: Database) -> HeldWork:
         broadcasts=await _read_all_pages(BroadcastStore(database).page, status=BroadcastStatus.PAUSED),
         schedules=[one.schedule for one in paused if one.schedule.paused_because == BECAUSE],
         overdue=overdue,
+        cancelled_replays=replays,
         gateway_runs=gateway_runs,
         newest_accepted_at=newest,
     )
@@ -168,6 +175,7 @@ select exists (
     where datname = current_database() and application_name = 'tidings-gateway' and pid <> pg_backend_pid()
 )
 """
+_RUNNING_REPLAYS = "select id from replay_jobs where state = 'running' order by id"
 _UNSENT = """
 select id from notifications
 where broadcast_id = any(array(
