@@ -94,6 +94,8 @@ class User:
     is_one_off: bool = False
     goodbye: int | None = None
     """The number of the message for which the user's erasure waits."""
+    everyone: list[User] = field(default_factory=list, repr=False, compare=False)
+    """All users of the story."""
 
     @property
     def is_guest(self) -> bool:
@@ -125,8 +127,11 @@ class User:
         channels = ("email", "sms") if switch.channel == "sms" else ("email",)
         return self.places_on(*channels) - self.unconfirmed
 
-    def has_muted(self, topic: str | None, channel: str, category: str) -> bool:
-        return any(mute.covers(topic, channel, category) for mute in self.mutes)
+    def mutes_at(self, places: set[Place]) -> list[Muting]:
+        """The user's mutes, and those from one click at one of these places, if their user still has it."""
+        others = [one for one in self.everyone if not one.erased and not one.merged_into]
+        clicked = [mute for one in others for mute, at in one.mutes.items() if at in places & one.places]
+        return [*self.mutes, *clicked]
 
     def next_time(self, now: float, hour: int, period: int = DAY) -> float:
         """When the user's clock next shows this hour of the day, or of the week."""

@@ -129,7 +129,8 @@ class Message:
 
     @property
     def is_muted(self) -> bool:
-        return not self.required and self.user.has_muted(self.topic, self.channel, self.category)
+        mutes = [] if self.required else self.user.mutes_at(self.places)
+        return any(mute.covers(self.topic, self.channel, self.category) for mute in mutes)
 
     @property
     def places(self) -> set[Place]:

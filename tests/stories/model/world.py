@@ -108,7 +108,9 @@ class World:
         return [other for other in others if other.own_places & user.own_places & user.places_on("email")]
 
     def store(self, person: str, places: set[Place]) -> User:
-        self.users.append(User(person, len(self.users), {*places, Place("inbox", person)}))
+        self.users.append(
+            User(person, len(self.users), {*places, Place("inbox", person)}, everyone=self.users)
+        )
         return self.users[-1]
 
     def write(self) -> Written:

@@ -7,6 +7,7 @@ from stories.steps.actions import (
 )
 from stories.steps.facts import (
     Follow,
+    Move,
     Mute,
     Store,
     Unsubscribe,
@@ -35,6 +36,11 @@ TOPICS = [
     story(
         "one click stops one workspace",
         *[Send("first", topic="acme/a"), Unsubscribe("ada"), *on_topics("acme/b", "other/a", None)],
+    ),
+    story(
+        "one click stops a later user at the address",
+        *[Send("first", topic="acme/a"), Unsubscribe("ada"), Move("bo", ("ada",)), Follow("bo", "acme/b")],
+        *[*on_topics("acme/b", "other/a", to=("bo",)), Send("n", (), topic="acme/b")],
     ),
     story(
         "one click after an erasure stops every workspace",

@@ -6,7 +6,7 @@ from datetime import datetime
 from stories.application import UnexpectedResponse, given
 from stories.model import digests, identity, replacing
 from stories.model.broadcasts import Mailing
-from stories.model.people import Place, User, mailbox_of
+from stories.model.people import Place, User, mailbox_of, topic_covers
 from stories.model.promise import SECURITY, Message, State, is_turned_off
 from stories.model.world import KeyedRequest, World, Written
 from stories.steps.step import Step
@@ -163,7 +163,8 @@ class Send(Step):
             if user is world.user(self.actor) or user.number in had_key:
                 continue
             messages = [self._message(world, user, one, named, written) for one in self.channels]
-            if not self.to and all(message.is_muted for message in messages):
+            has_own_mute = any(topic_covers(mute.topic, self.topic) for mute in user.mutes)
+            if not self.to and has_own_mute and all(message.is_muted for message in messages):
                 continue
             if self.key:
                 world.dedupe_keys[self.key, user.number] = world.now + DEDUPE_WINDOW
