@@ -19,7 +19,7 @@ from tidings.kit.ids import now
 
 WIDEST: Final = 96
 INDENT: Final = "  "
-LABEL: Final = 26
+LABEL: Final = 28
 
 Value = int | float | str
 """A measured value: a count, seconds with a fraction, or a word from the API."""
