@@ -1,5 +1,6 @@
 """Callback endpoints in the console, during and after an outage of an endpoint."""
 
+import asyncio
 import re
 from uuid import UUID
 
@@ -142,6 +143,24 @@ async def test_test_event_for_a_hanging_receiver(stack, page, check, receiver, t
     await expect(page.locator("#deliveries")).not_to_contain_text("Healthy")
     await expect(page.locator("[data-every]#deliveries")).to_have_count(0)
     await check()
+    await tidings.callbacks.delete(endpoint.id)
+
+
+@pytest.mark.long
+async def test_late_refresh_keeps_a_failed_test(page, receiver, tidings):
+    """A refresh that began before a form was sent does not replace the form's result."""
+    endpoint = await tidings.callbacks.create(NewCallbackEndpoint(url=receiver.url))
+    await page.goto(f"/callbacks/{endpoint.id}")
+    refreshes = asyncio.Queue()
+    await page.route(f"/callbacks/{endpoint.id}", refreshes.put)
+    refresh = await refreshes.get()
+    receiver.answers = 503
+    await page.get_by_role("button", name="Send a test event").click()
+    failure = page.get_by_text("The test event was not delivered")
+    await failure.wait_for()
+    await refresh.continue_()
+    await page.wait_for_function("() => !pending.size")
+    assert await failure.is_visible()
     await tidings.callbacks.delete(endpoint.id)
 
 

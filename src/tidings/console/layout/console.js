@@ -62,6 +62,8 @@ async function load(id, url, options = {}) {
     await released;
     // Other content, such as the results of a search, may have replaced the region meanwhile.
     if (ending.signal.aborted || shown.some((one) => !document.getElementById(one))) return;
+    // The result of a form is newer than a refresh that began before it arrived.
+    if (options.renewed?.isConnected === false) return;
     if (page.querySelector("[data-fault]") || !ids.map((one) => swap(one, page)).every(Boolean)) {
       if (options.method === "POST") return showRejection(page, answer.status, options.form, id);
       const cause = page.querySelector("[data-fault] h1")?.textContent ?? "The console is not responding.";
@@ -84,7 +86,7 @@ async function load(id, url, options = {}) {
 
 /** Refresh a region automatically, unless the person has just requested something else in it. */
 function renew(id) {
-  if (!pending.has(id)) load(id, location.href);
+  if (!pending.has(id)) load(id, location.href, { renewed: document.getElementById(id) });
 }
 
 /** Say beside a button that its request is running, if that takes longer than usual. Returns a function that ends it. */
