@@ -26,7 +26,7 @@ def this_machine() -> Machine:
     """Look at it; that takes a second."""
     return Machine(
         processor=_processor(),
-        cores=os.cpu_count() or 1,
+        cores=os.process_cpu_count() or 1,
         memory_gib=round(psutil.virtual_memory().total / 2**30),
         system=f"{platform.system()} {platform.release()}",
         python=platform.python_version(),

@@ -77,7 +77,7 @@ def slides(record: StoryRecord, **shown: Any) -> str:
         css=(HERE / "slides.css").read_text("utf-8"),
         js=(HERE / "slides.js").read_text("utf-8"),
         icon=ICON.read_text("utf-8"),
-        machine=f"{os.cpu_count()} cores that everything shared",
+        machine=f"{os.process_cpu_count()} cores that everything shared",
         **figures,
         **shown,
     )

@@ -81,7 +81,7 @@ def summary_of(findings: Reconciliation, kills: int) -> str:
 
 def machine() -> str:
     """The hardware and system, which the figures depend on."""
-    return f"{os.cpu_count()} cores, {platform.machine()}, {platform.system()} {platform.release()}"
+    return f"{os.process_cpu_count()} cores, {platform.machine()}, {platform.system()} {platform.release()}"
 
 
 def downtime(what: str, at: float, seconds: float | None) -> Downtime:
