@@ -62,8 +62,8 @@ async function load(id, url, options = {}) {
     await released;
     // Other content, such as the results of a search, may have replaced the region meanwhile.
     if (ending.signal.aborted || shown.some((one) => !document.getElementById(one))) return;
-    // The result of a form is newer than a refresh that began before it arrived.
-    if (options.renewed?.isConnected === false) return;
+    // The result of a form may have replaced the region. If that result needs a refresh, it has its own timer.
+    if (options.timed?.isConnected === false) return;
     if (page.querySelector("[data-fault]") || !ids.map((one) => swap(one, page)).every(Boolean)) {
       if (options.method === "POST") return showRejection(page, answer.status, options.form, id);
       const cause = page.querySelector("[data-fault] h1")?.textContent ?? "The console is not responding.";
@@ -85,8 +85,8 @@ async function load(id, url, options = {}) {
 }
 
 /** Refresh a region automatically, unless the person has just requested something else in it. */
-function renew(id) {
-  if (!pending.has(id)) load(id, location.href, { renewed: document.getElementById(id) });
+function renew(id, options) {
+  if (!pending.has(id)) load(id, location.href, options);
 }
 
 /** Say beside a button that its request is running, if that takes longer than usual. Returns a function that ends it. */
@@ -329,7 +329,7 @@ function begin(root) {
   for (const region of all("[data-every]")) {
     const timer = setInterval(() => {
       if (!region.isConnected) clearInterval(timer);
-      else if (!document.hidden) renew(region.id);
+      else if (!document.hidden) renew(region.id, { timed: region });
     }, 1000 * region.dataset.every);
   }
   follow();
