@@ -13,7 +13,7 @@ from tidings.templates.compiling.content import prepared_source
 from tidings.templates.compiling.expansion import Expansion, ExpansionError
 from tidings.templates.compiling.markdown.translation import MarkdownError, translate_markdown
 
-_TABLE: Final = re.compile(r"<thead\b.*?</table>", re.DOTALL)
+_TABLE: Final = re.compile(r"<thead\b(?:(?!<thead\b|</table>).)*+</table>", re.DOTALL)
 _MARKUP_OR_SPACE: Final = re.compile(r"<[^<>]*+>|\s++")
 
 

@@ -28,7 +28,7 @@ MAX_FILTERED: Final = 1_000
 _ALPHABETS: Final = (range(0x41, 0x590), range(0x1E00, 0x2000))
 """Latin, Greek, Cyrillic and Armenian letters."""
 _QUOTES: Final = "\"'“”„«»\u2018\u2019\u201a\u2039\u203a"
-_PREFIXES: Final = re.compile(rf"(?:[\s{_QUOTES}]*+(?:re|fwd?|aw|wg) ?:)*+", re.IGNORECASE)
+_PREFIXES: Final = re.compile(rf"^(?:[\s{_QUOTES}]*+(?:re|fwd?|aw|wg) ?:)*+", re.IGNORECASE)
 """What mail programs put before the subject of a reply or a forwarded email."""
 _LAST: Final = UUID(int=2**128 - 1)
 
@@ -79,7 +79,7 @@ async def find_subjects(
 
 def _split_search_words(text: str) -> set[str]:
     """The words of a pasted subject, without quotation marks and `Re:`, unless there is nothing else."""
-    words = {word.strip(_QUOTES) for word in _PREFIXES.sub("", text, count=1).split()}
+    words = {word.strip(_QUOTES) for word in _PREFIXES.sub("", text).split()}
     return words - {""} or set(text.split())
 
 
