@@ -109,9 +109,18 @@ async def test_missing_keys_of_the_secret_are_named_together(shell):
     assert await shell.get("deployments") == {}
 
 
+def list_optional_services(path):
+    """The values in a file of 1.x, after the changelog's step for the `enabled` switches."""
+    values = yaml.safe_load(path.read_text())
+    listed = [
+        name for name in ("inbox", "sms", "chat", "outbox") if values.get(name, {}).pop("enabled", False)
+    ]
+    return yaml.safe_dump(values | {"optionalServices": listed})
+
+
 @pytest.mark.parametrize(("variant", "reuse"), [("everything", ""), ("existing-secret", "--reuse-values")])
 async def test_upgrade_from_1_0_and_back(shell, tmp_path_factory, variant, reuse):
-    """The values of 1.0 give the same services with today's chart, and a rollback restores everything."""
+    """After the upgrade step, the values of 1.0 give the same services. A rollback restores everything."""
     chart = extract_release(tmp_path_factory, FIFTH_FORMAT) / "deploy/chart"
     path = chart / f"ci/{variant}-values.yaml"
     secrets = yaml.safe_load(path.read_text())["secrets"]
@@ -119,12 +128,14 @@ async def test_upgrade_from_1_0_and_back(shell, tmp_path_factory, variant, reuse
     for name in by_hand:
         (shell.folder / "secrets" / name).write_text("by hand\n")
     (shell.folder / "secrets/sms_providers.toml").write_text(SMS_PROVIDERS.partition("\n")[2])
-    values = f"--values {path} --set {WITHOUT_OPERATORS}"
+    values = f"--values values.yaml --set {WITHOUT_OPERATORS}"
+    (shell.folder / "values.yaml").write_text(path.read_text())
     await shell.run(f"kubectl create secret generic {secrets['existing']} --from-file=secrets/")
     await shell.run(f"helm install tidings {chart} --wait {values}")
     services, before = await services_of(shell), await installed(shell)
     assert services >= ALWAYS
 
+    (shell.folder / "values.yaml").write_text(list_optional_services(path))
     await shell.run(f"helm upgrade tidings deploy/chart --wait {reuse or values} --set image.tag=next")
     assert await services_of(shell) == services
     after = await installed(shell)
