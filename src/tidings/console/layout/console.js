@@ -62,7 +62,8 @@ async function load(id, url, options = {}) {
     await released;
     // Other content, such as the results of a search, may have replaced the region meanwhile.
     if (ending.signal.aborted || shown.some((one) => !document.getElementById(one))) return;
-    // The result of a form may have replaced the region. If that result needs a refresh, it has its own timer.
+    // A timed refresh must not overwrite a form's result that has replaced its region meanwhile. A refresh for an
+    // event is still shown, because nothing would repeat it.
     if (options.timed?.isConnected === false) return;
     if (page.querySelector("[data-fault]") || !ids.map((one) => swap(one, page)).every(Boolean)) {
       if (options.method === "POST") return showRejection(page, answer.status, options.form, id);
