@@ -2,7 +2,7 @@
 asyncapi: 3.0.0
 info:
   title: 'Tidings: queue messages'
-  version: 1.4.0
+  version: 2.0.0
   description: |
     The messages that Tidings' services exchange over RabbitMQ, for operators of the queues. To send
     notifications, use the HTTP API of the gateway.

@@ -10,11 +10,11 @@ import sys
 import time
 from pathlib import Path
 
-RELEASE = "1.4.0"
+RELEASE = "2.0.0"
 """The newest release."""
-NEXT_RELEASE = "2.0.0"
+NEXT_RELEASE = "2.0.1"
 """The release that later commits lead to."""
-IS_RELEASE = False
+IS_RELEASE = True
 """True only in the commit of the newest release. A tag such as `v1.0.0` has the same effect."""
 
 _ARCHIVED = "$Format:%ct,%D$"
