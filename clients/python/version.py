@@ -14,7 +14,7 @@ RELEASE = "2.0.0"
 """The newest release."""
 NEXT_RELEASE = "2.0.1"
 """The release that later commits lead to."""
-IS_RELEASE = True
+IS_RELEASE = False
 """True only in the commit of the newest release. A tag such as `v1.0.0` has the same effect."""
 
 _ARCHIVED = "$Format:%ct,%D$"
