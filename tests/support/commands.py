@@ -64,7 +64,7 @@ async def run_command(*arguments: str, env: Mapping[str, str] | None = None) -> 
     """
     unset = dict.fromkeys(name for name in os.environ if name.startswith("TIDINGS_"))
     runner = CliRunner(env={**unset, **(env or {})}, catch_exceptions=False)
-    with _logging_restored():
+    with _logging_restored(), _added_variables_removed():
         done = await asyncio.to_thread(runner.invoke, app, arguments, prog_name="tidings")
     return done.exit_code, done.output
 
@@ -80,6 +80,17 @@ def _logging_restored() -> Iterator[None]:
         structlog.configure(**configuration)
         root.setLevel(level)
         root.handlers = handlers
+
+
+@contextmanager
+def _added_variables_removed() -> Iterator[None]:
+    """`run` and `serve` add addresses to the environment, and the services of later tests would call them."""
+    before = set(os.environ)
+    try:
+        yield
+    finally:
+        for name in os.environ.keys() - before:
+            del os.environ[name]
 
 
 async def run_process(home: Path, *arguments: str, env: Mapping[str, str] | None = None) -> tuple[int, str]:
