@@ -177,10 +177,16 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> _BySyst
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
-    """Tests wait for servers, so each core gets several processes. A few files run in this process."""
+    """Tests wait for servers, so there are more processes than cores. A few files run in this process.
+
+    `make test` gets fewer processes, because each one spends a lot of CPU time importing the test files.
+    """
     paths = [Path(argument.partition("::")[0]) for argument in config.args]
     files = {file for path in paths for file in (path.rglob("test_*.py") if path.is_dir() else [path])}
-    processes = min(math.ceil(len(files) / FILES_PER_PROCESS), 2 * len(os.sched_getaffinity(0)) + 1)
+    cores = len(os.sched_getaffinity(0))
+    is_make_test = config.option.markexpr.endswith(" and not expensive")
+    most = math.ceil(1.5 * cores) if is_make_test else 2 * cores + 1
+    processes = min(math.ceil(len(files) / FILES_PER_PROCESS), most)
     return processes if processes > 1 else 0
 
 
