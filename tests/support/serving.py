@@ -3,6 +3,7 @@
 import asyncio
 import os
 import signal
+import socket
 import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager, suppress
@@ -19,6 +20,7 @@ from litestar.types import ASGIApp
 from support.connections import http_client
 from support.polling import eventually
 from tidings.cli.processes.forks import Forks
+from tidings.contracts.worker_reports import worker_reports_key
 from tidings.kit.http.fast_path import connection_factory
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.marks import RedisMarks
@@ -129,16 +131,20 @@ async def service_process(
             yield process
         finally:
             await process.end()
-            await _remove_marks(settings)
+            await _free_redis(service, settings, process.pid)
             print(log.read().decode(errors="replace"))  # noqa: T201 - pytest shows it with a failure
 
 
-async def _remove_marks(settings: HttpSettings) -> None:
-    """Free the Redis of a process for later tests, which have other databases. It may be down or hang."""
+async def _free_redis(service: str, settings: HttpSettings, pid: int) -> None:
+    """Delete a process's installation marks and provider report from Redis, which may be down or hang.
+
+    Later tests have other databases, and would count the providers in a killed worker's last report.
+    """
     if url := getattr(settings, "cache_url", None):
         with suppress(*UNREACHABLE, SettingsError):
             async with asyncio.timeout(5), open_redis(url, seconds=5) as redis:
                 await RedisMarks(redis).remove()
+                await redis.delete(f"{worker_reports_key(service)}:{socket.gethostname()}:{pid}")
 
 
 async def _answers(process: ServiceProcess, http: httpx.AsyncClient) -> bool:
