@@ -12,7 +12,7 @@ from pathlib import Path
 
 RELEASE = "2.0.0"
 """The newest release."""
-NEXT_RELEASE = "2.0.1"
+NEXT_RELEASE = "2.1.0"
 """The release that later commits lead to."""
 IS_RELEASE = False
 """True only in the commit of the newest release. A tag such as `v1.0.0` has the same effect."""

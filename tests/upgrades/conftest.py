@@ -47,6 +47,8 @@ RELEASE_1_3 = "ef7f289df"
 """Release 1.3.0, with a later correction of its manual. It also has the seventh format."""
 PREVIOUS = "931a8d05e"
 """Release 1.4.0, with the commit that names it. It also has the seventh format."""
+EIGHTH_FORMAT = "194d81bcc"
+"""Release 2.0.0, with later corrections of its tests. It can run beside the current code."""
 FORMATS = {
     1: RELEASE,
     2: SECOND_FORMAT,
