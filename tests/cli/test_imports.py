@@ -96,7 +96,7 @@ async def test_confirmed_addresses(stack: Stack, tmp_path: Path) -> None:
         await run(f"external_id,email,name\n{uuid4().hex},{address},Ada", *options)
         assert words in await run(f"email,name\n{address},Bo")
     shown = await run(f"external_id,Verified\n{uuid4().hex},yes", "--other-columns", "ignore")
-    assert "add --column 'Verified=confirmed'. Otherwise add --column 'Verified=attribute'" in shown
+    assert "add --column 'Verified=confirmed'. Otherwise add --column 'Verified=ignore'" in shown
 
 
 async def test_empty_cells_option(stack: Stack, tmp_path: Path) -> None:

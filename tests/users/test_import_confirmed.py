@@ -11,7 +11,7 @@ import pytest
 from tidings.users.imports.responses import NDJSON
 from users.conftest import fresh_phone
 from users.test_import_adjustments import tried_and_imported
-from users.test_import_consent import fresh_address, imported, refused, stored
+from users.test_import_consent import fresh_address, imported, refusal, refused, stored
 from users.test_recipients import ids_of, people_at, person
 
 pytestmark = pytest.mark.expensive
@@ -143,16 +143,15 @@ async def test_confirmed_option_covers_lines_that_do_not_say_it(users, option):
 
 
 @pytest.mark.parametrize("kind", ["text/csv", NDJSON])
-@pytest.mark.parametrize(("others", "attributes"), [("attributes", {"confirmed": "yes"}), ("ignore", {})])
-async def test_confirmed_among_other_columns_confirms_nothing(users, kind, others, attributes):
-    """With `other_columns`, an unmapped column `confirmed` warns and confirms nothing."""
-    line = {"external_id": uuid4().hex, "email": fresh_address(), "confirmed": "yes"}
+@pytest.mark.parametrize("others", ["attributes", "ignore"])
+@pytest.mark.parametrize(("cell", "expected"), [("yes", True), ("no", False)])
+async def test_confirmed_counts_among_other_columns(users, *, kind, others, cell, expected):
+    """The column `confirmed` is read with `other_columns` too, and takes precedence over the option."""
+    line = {"external_id": uuid4().hex, "email": fresh_address(), "confirmed": cell}
     content = msgspec.json.encode(line) if kind == NDJSON else f"{','.join(line)}\n{','.join(line.values())}"
-    (warning,) = (await imported(users, content, kind=kind, other_columns=others))["warnings"]
+    result = await imported(users, content, kind=kind, other_columns=others, confirmed=not expected)
     account = await person(users, line["external_id"])
-    assert "'confirmed'" in warning
-    assert account["attributes"] == attributes
-    assert account["confirmed"] == {"email": False}
+    assert (account["confirmed"], account["attributes"], result["warnings"]) == ({"email": expected}, {}, [])
 
 
 @pytest.mark.parametrize(
@@ -179,7 +178,7 @@ async def test_caller_says_what_a_confirmed_column_means(users, column, query, c
 @pytest.mark.parametrize(
     ("header", "query", "words"),
     [
-        ("external_id,email,confirmed", {"confirmed": True, "other_columns": "ignore"}, "=confirmed"),
+        ("external_id,email,confirmed_at", {"other_columns": "ignore"}, "=confirmed"),
         ("external_id,email,phone,email_verified", {}, "Unknown column"),
         ("email,confirmed", {}, "Unknown column"),
         ("external_id,email,a,b", {"column": ["a=confirmed", "b=confirmed"]}, "twice"),
@@ -195,20 +194,26 @@ async def test_doubtful_confirmations_reject_the_file(users, header, query, word
 
 
 @pytest.mark.parametrize("kind", ["text/csv", NDJSON])
-@pytest.mark.parametrize("column", ["confirmed", "email_verified", "PhoneNumberConfirmed"])
-async def test_confirmed_option_does_not_override_an_unread_column(users, kind, column):
-    """An unread column about confirmations is an error with `confirmed`, and else a warning."""
+@pytest.mark.parametrize("column", ["confirmed_at", "email_verified", "PhoneNumberConfirmed"])
+@pytest.mark.parametrize("query", [{}, {"confirmed": True}])
+async def test_similar_name_is_not_left_out(users, kind, column, query):
+    """Another column about confirmations refuses the file, whatever the option `confirmed` says."""
     line = {"external_id": uuid4().hex, "email": fresh_address(), "phone": fresh_phone(), column: "false"}
     content = msgspec.json.encode(line) if kind == NDJSON else f"{','.join(line)}\n{','.join(line.values())}"
-    query = {"confirmed": True, "other_columns": "ignore"}
-    response = await users.post(
-        "/users/import", content=content, headers={"Content-Type": kind}, params=query
-    )
-    words = f"{column!r} may say whose addresses are confirmed, but is not read as a confirmation"
-    assert words in response.text
+    (fault,) = await refusal(users, content, kind=kind, other_columns="ignore", **query)
+    assert f"{column!r} may say whose addresses are confirmed" in fault["message"]
     assert await stored(users, line["email"]) is None
-    (warning,) = (await imported(users, content, kind=kind, other_columns="ignore"))["warnings"]
-    assert words in warning
+
+
+@pytest.mark.parametrize("column", ["Customer ID", "Kundennummer", "ID client", "ID de cliente"])
+async def test_id_of_another_system_changes_no_account(users, column):
+    """A shop's own number only identifies an account if the caller maps it."""
+    account = await identify(users, uuid4().hex, email=fresh_address(), name="Ada", confirmed=False)
+    content = f"{column},name,email\n{account['external_id']},Bo,{fresh_address()}"
+    assert (await imported(users, content, other_columns="ignore"))["created"] == 1
+    assert (await person(users, account["id"]))["name"] == "Ada"
+    await imported(users, content, column=f"{column}=external_id")
+    assert (await person(users, account["id"]))["name"] == "Bo"
 
 
 @pytest.mark.parametrize(("cell", "created"), [("yes", 1), ("no", 2)])

@@ -101,6 +101,7 @@ async def test_all_names_like_consent_are_doubted_at_once(users, others):
         "email,Unsubscribed\n<ADA>,\n<BEA>,x",
         "email,Unsubscribed,Unsubscribe reason\n<ADA>,,\n<BEA>,yes,Moved",
         "email,phone,SMS consent\n<ADA>,,\n<BEA>,<PHONE>,yes",
+        "email,Accepts WhatsApp Marketing,Do Not Call\n<ADA>,no,1\n<BEA>,yes,0",
     ],
     ids=lambda content: content[6:50],
 )
@@ -307,7 +308,7 @@ async def test_broken_rows_refuse_every_kind_of_file(users, path, query, content
         ("email,city\n<ADA>,Hull", "email,company\n<BEA>,Acme"),
         ("name,email\nAda,<ADA>", "E-Mail,Town\n,Hull\n<BEA>,York"),
         ("email,name\n<ADA>,Ada", "mobile,opt out\n<PHONE>,yes"),
-        ("email,name\n<ADA>,Ada", "customer id,opt out\n<ID>,yes"),
+        ("email,name\n<ADA>,Ada", "external id,opt out\n<ID>,yes"),
     ],
 )
 async def test_second_table(users, kind, first, second):
@@ -373,7 +374,9 @@ async def test_cross_below_unsubscribed(users):
         ("Keep me informed", ["No thanks", "Yes please"]),
         ("email_notifications", ["0", "1"]),
         ("Nieuwsbrief", ["nee", "ja"]),
-        ("Updates by phone", ["off", "on"]),
+        ("Updates", ["off", "on"]),
+        ("Email campaign", ["no", "yes"]),
+        ("Email or phone", ["no", "yes"]),
         ("status", ["0", "1"]),
     ],
 )

@@ -174,10 +174,11 @@ async def test_unclear_choice_about_text_messages(users: httpx.AsyncClient) -> N
     assert (person["phone"], person["attributes"]["phone"]) == (None, "+447900900123")
 
 
-async def test_cleaned_address_is_suppressed(users: httpx.AsyncClient) -> None:
+@pytest.mark.parametrize(("column", "cell"), [("status", "cleaned"), ("Email Bounced Date", "3/4/2026")])
+async def test_cleaned_address_is_suppressed(users: httpx.AsyncClient, column: str, cell: str) -> None:
     """An address that bounced elsewhere is suppressed, without any opt-out."""
     address = f"{uuid4().hex}@example.com"
-    assert (await sent(users, f"email,status\n{address},cleaned\n")).status_code == 200
+    assert (await sent(users, f"email,{column}\n{address},{cell}\n")).status_code == 200
     (entry,) = (await users.get("/suppressions", params={"email": address})).json()["suppressions"]
     assert (entry["reason"], entry["source"]) == ("hard_bounce", "import")
     assert (await person_at(users, address))["opt_outs"] == []

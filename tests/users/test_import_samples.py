@@ -353,12 +353,13 @@ SAMPLES = {
         """,
         "Default Address Company,Default Address Address2,Note",
         {NEWS, OFFERS},
-        {"phone": "<ZOE>", "external_id": "<ID>1"},
+        {"phone": "<ZOE>", "external_id": None},
         {"default_address_zip": "02134", "default_address_phone": "+16175550142"},
+        doubted=("Customer ID",),
     ),
     "PostgreSQL": Sample(
         r"""
-        customer_id | <ID>1 | <ID>2
+        external_id | <ID>1 | <ID>2
         email | zoe@<DOMAIN> | ben@<DOMAIN>
         full_name | Zoë Lark | Ben Okafor
         phone | <ZOE> | \N

@@ -181,7 +181,7 @@ class _ImportPage:
             upload.content, sheet=upload.sheet, encoding=upload.encoding
         )
         if len(self._corrections) != len(self._outline.columns):
-            self._corrections = _suggest_corrections(self._outline)
+            self._corrections = [one.suggested or "" for one in self._outline.columns]
             self._storing = False  # the person has not seen these columns
 
     def _apply_answers(self) -> None:
@@ -283,15 +283,6 @@ class _ImportPage:
             faults=faults,
             questions=questions,
         )
-
-
-def _suggest_corrections(outline: ImportOutline) -> list[str]:
-    """The first choice for each column. The page allows other columns, so it has to name `confirmed`."""
-    names = [one.name.lower() for one in outline.columns]
-    corrections = [one.suggested or "" for one in outline.columns]
-    if "external_id" in names and "confirmed" in names:
-        corrections[names.index("confirmed")] = "confirmed"
-    return corrections
 
 
 def _describe_rejection(error: RemoteProblem) -> Advice:

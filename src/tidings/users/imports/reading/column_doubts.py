@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from tidings.contracts.users.imports import AS_ATTRIBUTE, AS_CATEGORY, AS_NOTHING
+from tidings.contracts.users.imports import AS_CATEGORY
 from tidings.kit.errors import FieldFault
 from tidings.users.imports.advice import advise
 from tidings.users.imports.reading.attribute_keys import AttributeKeys
@@ -36,7 +36,7 @@ class ColumnDoubts:
                 is_stated=place in header.stated,
                 knows_empty=place in header.empty_cells,
                 doubts_answers=not (is_export or self._has_own_advice(header.cells[place])),
-                otherwise=AS_NOTHING if others is OtherColumns.IGNORE else AS_ATTRIBUTE,
+                otherwise=others.meaning,
             )
             for place in sorted(fields)
         }

@@ -9,7 +9,7 @@ from enum import StrEnum
 from functools import cached_property
 
 from tidings.contracts.readings import FIRST_NAME, LAST_NAME
-from tidings.contracts.users.imports import ImportProblem
+from tidings.contracts.users.imports import AS_ATTRIBUTE, AS_NOTHING, ImportProblem
 from tidings.kit.errors import FieldFault, suggest
 from tidings.users.imports.advice import advise, join_faults, read_as, rename_to, rename_to_attribute
 from tidings.users.imports.lines import UnreadableImport
@@ -51,6 +51,11 @@ class OtherColumns(StrEnum):
     REFUSE = "refuse"
     IGNORE = "ignore"
     ATTRIBUTES = "attributes"
+
+    @property
+    def meaning(self) -> str:
+        """The correction that treats one column like the other columns."""
+        return AS_NOTHING if self is OtherColumns.IGNORE else AS_ATTRIBUTE
 
 
 @dataclass(frozen=True)

@@ -1,14 +1,14 @@
 """Reads whether the owners of accounts have confirmed their addresses.
 
-With `other_columns`, a column `confirmed` is one of the other columns unless the caller names it. It may be
-about a booking, and the merges that a confirmation causes cannot be undone.
+With `other_columns`, only the exact name `confirmed` is read, and a similar one refuses the file. A column
+such as `confirmed_at` may be about a booking, and the merges that a confirmation causes cannot be undone.
 """
 
 import re
 from collections.abc import Sequence
 from typing import Final
 
-from tidings.contracts.users.imports import AS_ATTRIBUTE, ImportProblem
+from tidings.contracts.users.imports import ImportProblem
 from tidings.kit.errors import FieldFault
 from tidings.users.imports.advice import advise, read_as
 from tidings.users.imports.reading.consent import read_yes_or_no
@@ -27,16 +27,20 @@ _NAMES = {plain(form.format(word)) for word in _YES.split() for form in ("{}", "
 _ADDRESS_WORDS = re.compile(r"email|address|phone|number")
 
 
-def find_confirming_column(names: Sequence[str]) -> int | None:
-    """The index of the first column with a name such as `confirmed`, in a file with accounts.
+def find_confirming_column(names: Sequence[str], *, is_exact: bool) -> int | None:
+    """The index of the column `confirmed` in a file with accounts. Unless it `is_exact`, a similar name does.
 
     A confirmation covers all addresses of a line, so `email_verified` only counts without phone numbers.
     """
     fields = set(map(field_of, names))
     if "external_id" not in fields:
         return None
-    letters = [plain(name) if "phone" in fields else plain(name).replace("email", "") for name in names]
-    return next((index for index, name in enumerate(letters) if name in _NAMES), None)
+    letters = list(map(plain, names))
+    if CONFIRMED in letters:
+        return letters.index(CONFIRMED)
+    if "phone" not in fields:
+        letters = [one.replace("email", "") for one in letters]
+    return None if is_exact else next((index for index, name in enumerate(letters) if name in _NAMES), None)
 
 
 def may_state_confirmation(name: str) -> bool:
@@ -51,20 +55,20 @@ def find_doubtful_column(names: Sequence[str]) -> int | None:
     return next((index for index, name in enumerate(names) if may_state_confirmation(name)), None)
 
 
-def describe_unread_key(key: str) -> str:
-    """The advice for a key that may be about confirmed addresses, but is one of the other keys."""
-    return (
-        f"The key {key[:100]!r} {_UNREAD}. To state confirmations, use the key {CONFIRMED} without "
-        "other_columns. Otherwise move the key into attributes"
-    )
+def describe_unread_key(key: str) -> FieldFault:
+    """The doubt about a key that may be about confirmed addresses."""
+    advice = f"If the key covers all addresses in a line, rename it to {CONFIRMED}"
+    message = f"The key {key[:100]!r} {_UNREAD}. {advice}. Otherwise move it into attributes"
+    return advise(message, code=ImportProblem.DOUBTFUL_COLUMN)
 
 
-def describe_unread_column(name: str, code: ImportProblem | None = None) -> FieldFault:
-    """The advice for a column that may be about confirmed addresses, but is one of the other columns."""
+def describe_unread_column(name: str, otherwise: str) -> FieldFault:
+    """The doubt about a column that may be about confirmed addresses. `otherwise` is its other meaning."""
     confirm = read_as(name, CONFIRMED)
-    keep = read_as(name, AS_ATTRIBUTE)
+    keep = read_as(name, otherwise)
     advice = f"If the column covers all addresses in a line, {confirm}. Otherwise {keep}"
-    return advise(f"The column {name!r} {_UNREAD}. {advice}", confirm, keep, code=code)
+    message = f"The column {name!r} {_UNREAD}. {advice}"
+    return advise(message, confirm, keep, code=ImportProblem.DOUBTFUL_COLUMN)
 
 
 def read_confirmation(cell: str) -> bool:

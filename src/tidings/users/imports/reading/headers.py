@@ -114,24 +114,19 @@ def read_corrections(written: Sequence[str]) -> Corrections:
 
 
 def read_header(
-    header: ColumnNames,
-    others: OtherColumns,
-    corrections: Corrections,
-    subject: Subject,
-    *,
-    confirms_all: bool,
+    header: ColumnNames, others: OtherColumns, corrections: Corrections, subject: Subject
 ) -> ColumnNames:
     """The header with the field of each column.
 
     Raises:
-        UnreadableImport: it has the same column twice. Or the caller `confirms_all` addresses, and a column
-            that is not read may contradict that.
+        UnreadableImport: it has the same column twice, or a column that is not read may say whose addresses
+            are confirmed.
     """
     meant = by_index(header, corrections.meanings)
     for place, cell in enumerate(header.cells):
         if subject.names_category(cell):
             meant.setdefault(place, f"{AS_CATEGORY}{subject.category}")
-    read = _read_columns(header, meant, others, confirms_all=confirms_all)
+    read = _read_columns(header, meant, others)
     empty_cells = by_index(header, corrections.empty_cells)
     stated = meant.keys() - by_index(header, corrections.unsettled).keys()
     if export := find_export(header.cells):
@@ -145,23 +140,11 @@ def read_header(
     return replace(read, warnings=warnings, stated=stated, empty_cells=empty_cells)
 
 
-def _read_columns(
-    header: ColumnNames, meant: Mapping[int, str], others: OtherColumns, *, confirms_all: bool
-) -> ColumnNames:
+def _read_columns(header: ColumnNames, meant: Mapping[int, str], others: OtherColumns) -> ColumnNames:
     names = corrected_names(header, meant, others)
     categories = {place: meaning for place, meaning in meant.items() if meaning.startswith(AS_CATEGORY)}
     confirming = [place for place, meaning in meant.items() if meaning == CONFIRMED]
-    warnings = []
-    is_strict = others is OtherColumns.REFUSE
-    find_column = find_confirming_column if is_strict else find_doubtful_column
-    if not confirming and (found := find_column([name or "" for name in names])) is not None:
-        if is_strict:
-            confirming.append(found)
-        elif confirms_all:
-            doubt = describe_unread_column(header.cells[found], ImportProblem.DOUBTFUL_COLUMN)
-            raise UnreadableImport(header.line, doubt)
-        else:
-            warnings.append(describe_unread_column(header.cells[found]))
+    confirming = confirming or _find_confirmations(header, [name or "" for name in names], others)
     names = [None if place in confirming or place in categories else name for place, name in enumerate(names)]
     read = with_fields(replace(header, cells=[name or "" for name in names]), others)
     fields = [IGNORED if name is None else one for name, one in zip(names, read.fields, strict=True)]
@@ -170,7 +153,17 @@ def _read_columns(
         refuse_twice(header.line, header.cells, fields)
     for place, meaning in categories.items():
         fields[place] = meaning
-    return replace(read, cells=header.cells, fields=fields, warnings=[*read.warnings, *warnings])
+    return replace(read, cells=header.cells, fields=fields)
+
+
+def _find_confirmations(header: ColumnNames, names: Sequence[str], others: OtherColumns) -> list[int]:
+    """The index of the column that confirms addresses by its name; empty if there is none."""
+    keeps_others = others is not OtherColumns.REFUSE
+    if (found := find_confirming_column(names, is_exact=keeps_others)) is not None:
+        return [found]
+    if keeps_others and (found := find_doubtful_column(names)) is not None:
+        raise UnreadableImport(header.line, describe_unread_column(header.cells[found], others.meaning))
+    return []
 
 
 def _warn_of_missing_header(header: ColumnNames, corrections: Corrections) -> Iterator[FieldFault]:
@@ -227,10 +220,9 @@ def corrected_names(header: ColumnNames, meant: Mapping[int, str], others: Other
     """The name under which each column is read; None if it is left out."""
     # A corrected column takes its field from the one that would have had it.
     taken = {one for one in map(field_of, meant.values()) if one and one not in CONSENT}
-    displaced = AS_NOTHING if others is OtherColumns.IGNORE else AS_ATTRIBUTE
     names: list[str | None] = []
     for place, cell in enumerate(header.cells):
-        usual = AS_NOTHING if is_added(cell) else displaced if field_of(cell) in taken else None
+        usual = AS_NOTHING if is_added(cell) else others.meaning if field_of(cell) in taken else None
         special = {None: cell, AS_NOTHING: None, AS_ATTRIBUTE: attribute_named(cell or f"column {place + 1}")}
         chosen = meant.get(place, usual)
         names.append(special.get(chosen, chosen))

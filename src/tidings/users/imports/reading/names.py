@@ -50,7 +50,7 @@ CONSENT = frozenset(
 """Columns about consent. A file can have several of the same kind."""
 
 FIELDS: Mapping[str, str] = {
-    "external_id": "external id; ext id; customer id; Kundennummer; ID client; ID de cliente",
+    "external_id": "external id; ext id",
     "name": "name; full name; display name; Anzeigename; nom; nom complet; nombre; nombre completo",
     "email": "email; mail; email address; E-mail 1 - Value; E-Mail-Adresse; Mailadresse; adresse e-mail; "
     "adresse mail; adresse de messagerie; courriel; adresse courriel; correo; correo electrónico; "
@@ -90,7 +90,7 @@ FIELDS: Mapping[str, str] = {
     ColumnPart.ANY_STATUS: "status; statut; estado",
     ColumnPart.SUBSCRIBER_TYPE: "subscriber type",
     ColumnPart.BOUNCED: "bounced; hard bounced; clean time; portal bounce; global bounce; "
-    "invalid email address",
+    "invalid email address; email bounced date",
     ColumnPart.BOUNCE_REASON: "email hard bounce reason",
     ColumnPart.COMPLAINED: "complained; spam report; reported spam; portal spam report",
 }
@@ -205,8 +205,13 @@ def is_about_other_things(header: str) -> bool:
 
 
 def has_known_answers(header: str) -> bool:
-    """Whether yes and no in a column are known not to be about consent."""
-    return plain(header) in _OTHER_ANSWERS | _HARMLESS
+    """Whether yes and no in a column are known not to be about emails or text messages."""
+    letters = plain(header)
+    if letters in _OTHER_ANSWERS | _HARMLESS:
+        return True
+    # Answers below `Email campaign` or `Newsletter or WhatsApp` can still be about our messages.
+    may_be_ours = any(one.search(letters) for one in (_EMAILS, _TEXTS, _DETAIL_OF_REFUSAL))
+    return is_about_other_things(header) and not may_be_ours and "newsletter" not in letters
 
 
 def is_reason(header: str) -> bool:

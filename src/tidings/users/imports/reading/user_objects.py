@@ -6,7 +6,6 @@ from itertools import islice
 
 import msgspec
 
-from tidings.contracts.users import ImportFault
 from tidings.kit.errors import FieldFault
 from tidings.users.addresses import FIELDS
 from tidings.users.imports.advice import at_line
@@ -41,7 +40,7 @@ async def read_ndjson(file: TextFile, options: Options, report: Report) -> Async
     """
     if options.others in _KEEPS_OTHERS:
         await _check_keys(file, options.subject, report)
-    row_of = partial(_of_object, options=options, report=report, warned=set())
+    row_of = partial(_of_object, options=options)
     async for row in read_objects(file, row_of=row_of, refuse=at_fault):
         yield row
 
@@ -61,6 +60,8 @@ async def _check_keys(file: TextFile, subject: Subject, report: Report) -> None:
                 if hint := describe_export(given, subject):
                     report.warnings.append(at_line(line, hint))
             _watch_keys(line, given, watches, subject)
+            if given.get("external_id") and CONFIRMED not in given:
+                _refuse_unread_confirmation(line, given)
         return Row(line, None)
 
     count = 0
@@ -69,6 +70,11 @@ async def _check_keys(file: TextFile, subject: Subject, report: Report) -> None:
         if count > MAX_ROWS:
             break
     refuse_file([(first_line, one) for one in islice(watches.describe_doubts(is_nested=False), MAX_DOUBTS)])
+
+
+def _refuse_unread_confirmation(line: int, given: Mapping[str, object]) -> None:
+    if key := next(filter(may_state_confirmation, given), None):
+        refuse_file([(line, describe_unread_key(key))])
 
 
 def _watch_keys(line: int, given: Mapping[str, object], watches: KeyWatches, subject: Subject) -> None:
@@ -91,13 +97,15 @@ def _watch_keys(line: int, given: Mapping[str, object], watches: KeyWatches, sub
             watch.see_reason(line, cell, ((one.consent, text) for one, text in cells if one.consent))
 
 
-def _of_object(line: int, given: object, *, options: Options, report: Report, warned: set[str]) -> Row:
+def _of_object(line: int, given: object, *, options: Options) -> Row:
     if isinstance(given, dict) and type(given.get("external_id")) is int:
         given["external_id"] = str(given["external_id"])
     if not isinstance(given, dict):
         return read_user(line, given, phones=options.phones)
+    # Without an account, `confirmed` is one of the other keys, as it is in a table.
+    is_read = CONFIRMED in given and ("external_id" in given or options.others not in _KEEPS_OTHERS)
+    stated = str(given.pop(CONFIRMED)) if is_read else None
     if options.others not in _KEEPS_OTHERS:
-        stated = str(given.pop(CONFIRMED)) if CONFIRMED in given else None
         row = with_confirmation(read_user(line, given, phones=options.phones), stated, options)
         return require_identity(row)
     others = {key: given.pop(key) for key in list(given) if plain(key) not in _FIELDS}
@@ -106,24 +114,15 @@ def _of_object(line: int, given: object, *, options: Options, report: Report, wa
         for key, value in others.items()
         if (name := field_of(key)) in CONSENT
     ]
-    doubtful = next(filter(may_state_confirmation, others), None) if given.get("external_id") else None
-    if doubtful and CONFIRMED not in warned:
-        warned.add(CONFIRMED)
-        report.warnings.append(ImportFault(line=line, field="$", message=describe_unread_key(doubtful)))
     if options.others is OtherColumns.ATTRIBUTES and isinstance(own := given.get("attributes") or {}, dict):
         given["attributes"] = {key.removeprefix(ATTRIBUTE): one for key, one in others.items()} | own
-    if options.confirmed and doubtful:
-        row = at_fault(line, [FieldFault(field="$", message=describe_unread_key(doubtful))])
-    else:
-        try:
-            consent = consent_in(
-                choices, has_phone=bool(given.get("phone")), category=options.subject.category
-            )
-            row = with_confirmation(read_user(line, given, consent, phones=options.phones), None, options)
-            row = require_identity(row)
-        except msgspec.ValidationError as error:
-            row = at_fault(line, [shape_fault(error)])
-        except ValueError as error:
-            row = at_fault(line, [FieldFault(field="$", message=str(error))])
+    try:
+        consent = consent_in(choices, has_phone=bool(given.get("phone")), category=options.subject.category)
+        row = with_confirmation(read_user(line, given, consent, phones=options.phones), stated, options)
+        row = require_identity(row)
+    except msgspec.ValidationError as error:
+        row = at_fault(line, [shape_fault(error)])
+    except ValueError as error:
+        row = at_fault(line, [FieldFault(field="$", message=str(error))])
     texts = [(field_of(key) or key, one) for key, one in given.items() if isinstance(one, str)]
     return with_opt_out(row, [*texts, *choices], options) if row.faults else row

@@ -62,7 +62,7 @@ async def read_users(grid: Grid, options: Options, report: Report) -> AsyncItera
     others = options.others or (OtherColumns.ATTRIBUTES if find_export(header.cells) else OtherColumns.REFUSE)
     options = replace(options, others=others)
     subject = options.subject
-    header = read_header(header, others, options.corrections, subject, confirms_all=bool(options.confirmed))
+    header = read_header(header, others, options.corrections, subject)
     keys = AttributeKeys(header, subject, options.corrections)
 
     doubts = ColumnDoubts(header, subject, keys, others)
