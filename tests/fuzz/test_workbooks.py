@@ -55,7 +55,7 @@ def test_every_cell_and_hidden_row_is_found(rows):
             read_sheet(workbook(rows), None)
         line, message = refused.value.args
         assert (line, f"Hidden rows with data: {len(hidden)}." in message) == (hidden[0], True)
-    lines, notes = read_sheet(workbook([(cells, False) for cells, _ in rows]), None)
+    lines, notes, _ = read_sheet(workbook([(cells, False) for cells, _ in rows]), None)
     assert {row[0]: [*row[1], "", ""][:3] for row in map(json.loads, lines.splitlines())} == expected
     short = [row for row, (cells, _) in enumerate(rows, 1) if type(cells[0]) is int and cells[0] < 10_000]
     assert [(one.line, count) for one, count in notes] == ([(short[0], len(short))] if short else [])

@@ -54,7 +54,6 @@ def filled(content: str) -> tuple[str, str, str]:
         ('email,others\n<ADA>,"first@example.com\n<BEA>"', None, ""),
         ("company,email\nTotal,<ADA>", None, ""),
         ("ext id,email,bounced\n<ID>,,yes\n,<ADA>,", {"dropped_cells": 1}, "no email address to put"),
-        ("email,sms status\n<ADA>,platinum", {"dropped_cells": 1}, "without this cell"),
         ("<BEA>\nemail\n<ADA>", {"skipped_lines": 1}, "above the header"),
         ("email\n<ADA> ::: <BEA>", {"shortened_cells": 1}, "is read as"),
         ("email,language\n<ADA>,German (formal)", {"shortened_cells": 1}, "is read as 'de'"),

@@ -69,35 +69,40 @@ async def refused(users: httpx.AsyncClient, address: str) -> list[str | None] | 
         ("is_subscribed", "TRUE|x|✔️|2026-03-04", []),
         ("marketing_opt_in", "no", MARKETING),
         ("newsletter_opt_in", "unknown|1-2 a week", REJECTED),
-        ("estado", "Jalisco|Sonora", []),
-        ("status", "trial|unknown|0", []),
+        ("estado", "Jalisco|Sonora", REJECTED),
+        ("status", "trial|unknown|0|yes|Cancelled by user|gekündigt", REJECTED),
+        ("status", "active|Enabled|subscribed|NULL", []),
         ("status", "Unsubscribed|blocklisted", ALL),
         ("status", "unsubscribed by admin", REJECTED),
         ("subscriber status", "pending", MARKETING),
-        ("subscription status", "canceled|paused|past_due", REJECTED),
+        ("subscription status", "canceled|paused|past_due|x", REJECTED),
         ("email_disabled", "true|TRUE", ALL),
         ("unsubscription_date", "2025-03-04 05:06:07.250000+00:00", ALL),
-        ("subscriber_type", "regular|premium|gifted|trialed|upcoming|unpaid", []),
-        ("subscriber_type", "past_due|paused|churning|churned", []),
+        ("subscriber_type", "regular|premium|past_due|paused|churned|canceled", REJECTED),
         ("subscriber_type", "unsubscribed|removed|blocked|spammy", ALL),
         ("subscriber_type", "unactivated", MARKETING),
-        ("subscriber_type", "canceled|no", REJECTED),
+        ("unsubscribed", "#N/A|#REF!|❌", REJECTED),
+        ("SMS status", "platinum", REJECTED),
         ("do not email", "inactive|removed", REJECTED),
     ],
 )
 async def test_cells_about_consent(
     users: httpx.AsyncClient, column: str, cells: str, expected: list[str | None] | None
 ) -> None:
-    """A cell is an opt-out only if it says so, an unknown word rejects its line, and the summary counts."""
+    """A cell is an opt-out only if it says so, an unknown word refuses the file, and the summary counts."""
     lines = {fresh_address(): cell for cell in cells.split("|")}
-    result = await imported(users, f"email,{column}\n" + "".join(f"{a},{c}\n" for a, c in lines.items()))
+    content = f"email,{column}\n" + "".join(f"{a},{c}\n" for a, c in lines.items())
+    if expected is REJECTED:
+        (fault,) = await refusal(users, content, other_columns="ignore")
+        assert fault["values"] == dict.fromkeys(lines.values(), 1)
+    else:
+        result = await imported(users, content)
+        assert (result.get("opted_out", 0), result["failed"]) == (len(lines) if expected else 0, 0)
     assert [await refused(users, address) for address in lines] == [expected] * len(lines)
-    assert result.get("opted_out", 0) == (len(lines) if expected else 0)
-    assert result["failed"] == (len(lines) if expected is REJECTED else 0)
 
 
 @pytest.mark.parametrize("cell", ["#N/A", "#REF!"])
-@pytest.mark.parametrize(("column", "field"), [("unsubscribed", "$"), ("status", "$"), ("Vorname", "$.name")])
+@pytest.mark.parametrize(("column", "field"), [("Language", "$.locale"), ("Vorname", "$.name")])
 async def test_spreadsheet_error_is_reported_once(
     users: httpx.AsyncClient, cell: str, column: str, field: str
 ) -> None:
@@ -112,13 +117,13 @@ async def test_other_keys_in_ndjson(users: httpx.AsyncClient) -> None:
     content = msgspec.json.Encoder().encode_lines(
         [
             {"external_id": number, "email": ada, "seats": 3, "unsubscribed": True},
-            {"email": bea, "newsletter": "maybe"},
+            {"email": bea, "newsletter": "no"},
         ]
     )
     await imported(users, content, kind="application/x-ndjson", other_columns="attributes")
     user = await stored(users, ada)
     assert (user["external_id"], user["attributes"]["seats"]) == (str(number), 3)
-    assert (await refused(users, ada), await refused(users, bea)) == (ALL, REJECTED)
+    assert (await refused(users, ada), await refused(users, bea)) == (ALL, MARKETING)
 
 
 async def test_null_in_fields(users: httpx.AsyncClient) -> None:

@@ -90,7 +90,7 @@ async def test_null_in_ndjson_is_an_empty_cell(users, ada):
         "email,locale\n{},Klingon dialect",
         "email,attributes\n{},",
         'email,attributes,plan\n{},"{{""plan"": ""pro""}}",',
-        "email,plan,unsubscribed\n{},,maybe",
+        "email,plan,name\n{},,#REF!",
     ],
     ids=["dropped cell", "empty JSON", "value in JSON", "rejected line"],
 )

@@ -162,18 +162,6 @@ async def test_address_and_opt_out_columns_never_become_attributes(
     assert words in answer.json()["detail"]
 
 
-async def test_unclear_choice_about_text_messages(users: httpx.AsyncClient) -> None:
-    """The user is stored without the phone number, which stays an attribute, so they get no text messages."""
-    address = f"{uuid4().hex}@example.com"
-    content = f"email,Phone,SMS status\n{address},+447900900123,platinum\n"
-    assert '"created":1' not in (await sent(users, content)).text
-    answer = await sent(users, content, other_columns="attributes")
-    assert '"created":1,"updated":0,"failed":0' in answer.text
-    assert answer.text.count("without the phone number") == 1
-    person = await person_at(users, address)
-    assert (person["phone"], person["attributes"]["phone"]) == (None, "+447900900123")
-
-
 @pytest.mark.parametrize(("column", "cell"), [("status", "cleaned"), ("Email Bounced Date", "3/4/2026")])
 async def test_cleaned_address_is_suppressed(users: httpx.AsyncClient, column: str, cell: str) -> None:
     """An address that bounced elsewhere is suppressed, without any opt-out."""
@@ -182,15 +170,6 @@ async def test_cleaned_address_is_suppressed(users: httpx.AsyncClient, column: s
     (entry,) = (await users.get("/suppressions", params={"email": address})).json()["suppressions"]
     assert (entry["reason"], entry["source"]) == ("hard_bounce", "import")
     assert (await person_at(users, address))["opt_outs"] == []
-
-
-@pytest.mark.parametrize(("column", "wanted"), [("Email status", "emails"), ("SMS status", "text messages")])
-async def test_ambiguous_status_is_reported(users: httpx.AsyncClient, column: str, wanted: str) -> None:
-    """It could mean that the user unsubscribed, so the line is not stored."""
-    answer = await sent(users, f"email,{column}\n{uuid4().hex}@example.com,platinum\n")
-    assert f"whether this user wants {wanted}" in answer.text
-    assert "put 'attributes.' before its name" in answer.text
-    assert '"failed":1' in answer.text
 
 
 async def test_accounts_at_the_address_of_a_guest(users: httpx.AsyncClient) -> None:

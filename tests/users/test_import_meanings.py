@@ -332,13 +332,14 @@ async def test_listmonk_keys_about_consent(
 
 
 async def test_unclear_listmonk_keys(users: httpx.AsyncClient) -> None:
-    """An unknown key about consent refuses the file, and an unknown word in a known key rejects its line."""
+    """An unknown key about consent refuses the file, and so does an unknown word in a known key."""
     faults = await refusal(users, listmonk_file(fresh_address(), {"dnc": True, "updates": False}))
     assert [fault["remedies"][0]["value"] for fault in faults] == [
         "attributes.dnc=unsubscribed",
         "attributes.updates=category.updates",
     ]
-    assert (await imported(users, listmonk_file(fresh_address(), {"unsubscribed": "maybe"})))["failed"] == 1
+    (fault,) = await refusal(users, listmonk_file(fresh_address(), {"unsubscribed": "maybe"}))
+    assert fault["values"] == {"maybe": 1}
 
 
 @pytest.mark.parametrize(

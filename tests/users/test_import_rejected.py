@@ -27,7 +27,6 @@ async def refused_later(users, address):
         ("name", "x" * 1_000),
         ("attributes", "{broken"),
         ("attributes.total", "#REF!"),
-        ("newsletter", "maybe"),
         ("", "call her"),
     ],
     ids=lambda value: value[:20],
@@ -49,7 +48,7 @@ async def test_opt_out_of_a_rejected_line_is_stored(users, add_user, column, cel
     assert ada not in (await users.get(f"/audiences/{audience}/members")).text
 
 
-@pytest.mark.parametrize("bad", [{"time_zone": "Mars/Olympus"}, {"name": 7}, {"unsubscribed": "maybe"}])
+@pytest.mark.parametrize("bad", [{"time_zone": "Mars/Olympus"}, {"name": 7}])
 async def test_opt_out_of_a_rejected_object_is_stored(users, bad):
     """NDJSON follows the same rule."""
     ada = fresh_address()
@@ -58,12 +57,11 @@ async def test_opt_out_of_a_rejected_object_is_stored(users, bad):
     assert (result["failed"], await refused_later(users, ada)) == (1, MARKETING)
 
 
-async def test_clear_opt_out_beside_an_unclear_one(users):
-    """Only the clear cell counts, and no user is created who could get messages."""
-    content, ada, _ = filled("email,newsletter,opt out\n<ADA>,no,maybe")
-    result = await tried_and_imported(users, content, other_columns="ignore")
-    assert (result["failed"], await stored(users, ada)) == (1, None)
-    assert await refused_later(users, ada) == MARKETING
+async def test_explained_value_of_a_rejected_line(users):
+    """A value that the caller calls an opt-out is stored too."""
+    content, ada, _ = filled("email,Membership,time zone\n<ADA>,Left,Mars/Olympus")
+    result = await tried_and_imported(users, content, value="Membership:Left=unsubscribed")
+    assert (result["failed"], await refused_later(users, ada)) == (1, ALL)
 
 
 @pytest.mark.parametrize("is_known", [True, False])
@@ -89,13 +87,6 @@ async def test_opt_out_stays_with_the_id(users, phone):
     for content in files.split("|"):
         await tried_and_imported(users, content)
     assert (await refused(users, ada), (await stored(users, ada))["phone"]) == (ALL, None)
-
-
-async def test_opt_out_from_texts_beside_an_unclear_cell(users):
-    """One unclear cell about text messages does not cancel a clear one."""
-    content, ada, _ = filled("email,sms opt out,sms status\n<ADA>,yes,platinum")
-    await imported(users, content, other_columns="ignore")
-    assert [one["channel"] for one in (await stored(users, ada))["opt_outs"]] == ["sms"]
 
 
 @pytest.mark.parametrize("content", ["email,\n<ADA>,by phone", "email,expires_at\n<ADA>,soon"])

@@ -353,7 +353,7 @@ SAMPLES = {
         """,
         "Default Address Company,Default Address Address2,Note",
         {NEWS, OFFERS},
-        {"phone": "<ZOE>", "external_id": None},
+        {"phone": "<ZOE>"},
         {"default_address_zip": "02134", "default_address_phone": "+16175550142"},
         doubted=("Customer ID",),
     ),
@@ -397,6 +397,8 @@ async def test_whole_export_needs_no_changes(users, product):
         return text
 
     query = {} if product.startswith(RECOGNISED) else {"other_columns": "attributes"}
+    if product == "Buttondown":
+        query["value"] = "subscriber_type:premium=subscribed"
     for created in (2, 0):
         result = await imported(users, filled(sample.text()), **query)
         assert (result["created"], result["updated"], result["errors"]) == (created, 2 - created, [])

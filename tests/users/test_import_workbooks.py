@@ -12,7 +12,7 @@ from xlsxwriter import Workbook
 
 from tidings.users.imports.lines import XLSX
 from users.conftest import fresh_phone
-from users.test_import_consent import ALL, REJECTED, fresh_address, imported, refused, stored
+from users.test_import_consent import ALL, REJECTED, fresh_address, imported, refusal, refused, stored
 
 pytestmark = pytest.mark.expensive
 
@@ -58,7 +58,7 @@ def export(program: str, domain: str) -> list[list[object]]:
                 "email": email,
                 "full_name": name,
                 "phone": "NULL",
-                "status": "trial",
+                "status": "active",
                 "joined_at": joined,
                 "unsubscribed_at": "NULL" if wants else LEFT,
                 "spent": spent or "NULL",
@@ -141,7 +141,7 @@ async def test_rows_of_a_sheet(users: httpx.AsyncClient) -> None:
         ["", "external_id", "email", "unsubscribed", "attributes.note"],
         ["", number, address, False, 'Two\nlines, "quoted"'],
         ["", 12345678901234567890, fresh_address()],
-        ["", "", fresh_address(), "#N/A"],
+        ["", "", fresh_address(), False, "#N/A"],
     ]
     result = await imported(users, as_xlsx(Empty=[], People=rows), kind=XLSX)
     assert [one["line"] for one in result["errors"]] == [5, 6]
@@ -162,15 +162,18 @@ async def test_rows_of_a_sheet(users: httpx.AsyncClient) -> None:
     ],
 )
 async def test_formulas(users: httpx.AsyncClient, cell: str, expected: list[None] | None) -> None:
-    """A formula counts by its result. Libraries write none, or zero, and that rejects the line."""
+    """A formula counts by its result. Libraries write none, or zero, and that refuses the file."""
     address, content = fresh_address(), BytesIO()
     written = as_xlsx(People=[["email", "unsubscribed"], [address, 7]])
     with ZipFile(BytesIO(written)) as source, ZipFile(content, "w") as archive:
         for name in source.namelist():
             archive.writestr(name, source.read(name).replace(b'<c r="B2"><v>7</v></c>', cell.encode()))
-    result = await imported(users, content.getvalue(), kind=XLSX)
+    if expected is REJECTED:
+        (fault,) = await refusal(users, content.getvalue(), kind=XLSX)
+        assert "has no result" in fault["message"]
+    else:
+        assert (await imported(users, content.getvalue(), kind=XLSX))["errors"] == []
     assert await refused(users, address) == expected
-    assert ["has no result" in one["message"] for one in result["errors"]] == [True] * (expected is REJECTED)
 
 
 async def test_merged_cells(users: httpx.AsyncClient) -> None:

@@ -55,7 +55,7 @@ def users() -> None:
     cls=SectionedCommand,
     sections={
         "What to import": "--means --audience --category --confirmed",
-        "Columns": "--column --other-columns --empty-cells",
+        "Columns": "--column --value --other-columns --empty-cells",
         "File format": "--sheet --encoding --date-order --decimal-mark --phone-country",
         "Result": "--dry-run --rejected --json",
     },
@@ -92,6 +92,15 @@ def users() -> None:
     "column, such as `Number=external_id`. Repeat it for each column.",
 )
 @click.option(
+    "--value",
+    "stated_values",
+    metavar="COLUMN:VALUE=MEANING",
+    multiple=True,
+    help="Read a value in a column as `subscribed`, `unsubscribed`, `non-subscribed` or `bounced`, such as "
+    "`Status:Left=unsubscribed`. The value can be `(empty)`, `(date)`, or `(other)` for all unknown ones. "
+    "Repeat it for each value.",
+)
+@click.option(
     "--other-columns",
     type=click.Choice(["refuse", "ignore", "attributes"]),
     help="What to do with unknown columns. Use `ignore` for a table of accounts, which may contain password "
@@ -121,6 +130,7 @@ async def import_(
     *,
     file: IO[bytes],
     corrections: Sequence[str],
+    stated_values: Sequence[str],
     rejected: Path | None,
     as_json: bool,
     client: Tidings,
@@ -129,14 +139,15 @@ async def import_(
     """Import users, unsubscribes, bounces or complaints.
 
     The file is CSV or .xlsx. Unsubscribes, bounces and complaints need --means, and can also be JSON.
-    If a column may mark people who want no messages, nothing is stored until --column or --means says what
-    it is.
+    If a column may mark people who want no messages, nothing is stored until --column, --value or --means
+    says what it is.
 
     The file `-` is standard input. Exits with code 1 if a line is rejected. The other lines are stored
     anyway. You can run the command again, and no user is stored twice.
     """
     options |= {
         "columns": dict(map(_parse_column_option, corrections)),
+        "values": dict(map(_parse_value_option, stated_values)),
         "with_rejected": rejected is not None,
     }
     content = file.read()
@@ -188,6 +199,13 @@ def _parse_column_option(written: str) -> tuple[str, str]:
     if not column:
         raise CannotContinue(f"Write --column as NAME=MEANING, such as '{written}=ignore'.")
     return re.sub(r"\A(?=[0-9]+\Z)", "#", column), meaning
+
+
+def _parse_value_option(written: str) -> tuple[str, str]:
+    value, _, meaning = written.rpartition("=")
+    if ":" not in value:
+        raise CannotContinue("Write --value as COLUMN:VALUE=MEANING, such as 'Status:Left=unsubscribed'.")
+    return value, meaning
 
 
 async def _is_missing(client: Tidings, audience: str) -> bool:

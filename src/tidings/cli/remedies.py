@@ -28,8 +28,8 @@ def _format_option(remedy: Remedy) -> str:
     match remedy.parameter, remedy.value:
         case "charset", encoding:
             return f"--encoding {encoding}"
-        case "column", correction:
-            return f"--column {_quote(correction)}"
+        case "column" | "value", correction:
+            return f"{option} {_quote(correction)}"
         case "phone_country", _:
             return f"its country, such as {option} GB"
         case name, "false" if name in _OPPOSITES:

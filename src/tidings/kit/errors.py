@@ -43,6 +43,7 @@ class FieldFault(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     message: str
     code: str | None = None
     remedies: tuple[Remedy, ...] = ()
+    values: dict[str, int] | None = None
 
 
 class FixableValueError(ValueError):

@@ -20,9 +20,11 @@ from tidings.console.imports.advice import USERS_IN_JSON, Advice, advise, with_c
 from tidings.console.imports.meanings import MEANINGS
 from tidings.console.imports.questions import Question, ask_about
 from tidings.console.imports.upload import ENCODINGS, Upload, phone_countries
+from tidings.console.imports.values import encode, label_of_value, list_refusals, read_meanings
 from tidings.console.imports.words import (
     corrections_of_keys,
     label_of_correction,
+    name_column,
     offered_corrections,
     shown_columns,
 )
@@ -35,7 +37,7 @@ from tidings.contracts.audiences import NewAudience
 from tidings.contracts.base import slug_of
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import ImportColumn, ImportCounts, ImportFault, ImportMeaning, ImportOutline
-from tidings.contracts.users.imports import ADD_CATEGORY, ImportProblem
+from tidings.contracts.users.imports import ADD_CATEGORY, AS_NOTHING, ImportProblem
 from tidings.kit.concurrency.turns import Demand, estimate_reading
 from tidings.kit.errors import ContentTooLarge
 from tidings.kit.formats.spreadsheets import table_text
@@ -121,6 +123,7 @@ class _ImportPage:
         self._outline = ImportOutline()
         self._corrections = upload.form.texts("column")
         self._keys = upload.keys
+        self._meanings = read_meanings(upload.form)
         self._list = upload.form.text("list") if "list" in upload.form.fields else NEW_LIST
         self._lists: dict[str, str] = {}
         self._categories: dict[str, str] = {}
@@ -141,7 +144,8 @@ class _ImportPage:
                 yield self._render_import_page(questions=[ask_about(doubt, self._outline, self._categories)])
                 return
             self._apply_answers()
-            options = self._upload.options(self._corrections, self._keys)
+            options = self._upload.options(self._corrections, self._keys, self._meanings)
+            options["review_columns"] = bool(self._list)
             options["dry_run"] = not self._storing
             options["max_rows"] = SAMPLE if self._is_sampling else None
             options["audience"] = await self._find_or_create_list() if self._upload.adds_users else None
@@ -196,6 +200,10 @@ class _ImportPage:
                 self._corrections[place] = meaning
             if not places:
                 self._keys[column] = meaning
+        for place, one in enumerate(self._outline.columns):
+            if self._corrections[place] == AS_NOTHING:
+                self._meanings.pop(one.name, None)
+                self._meanings.pop(f"#{place + 1}", None)
 
     async def _find_or_create_list(self) -> str | None:
         """The id of the chosen list. A new list never replaces an audience, and a check creates none."""
@@ -278,6 +286,13 @@ class _ImportPage:
             key_corrections=corrections_of_keys(self._categories),
             keys=self._keys,
             label_of=label_of_correction,
+            label_of_value=label_of_value,
+            encode=encode,
+            value_meanings=self._meanings,
+            answered=[
+                {"column": column, "name": name_column(column, self._outline), "refusals": list_refusals(own)}
+                for column, own in self._meanings.items()
+            ],
             result=result and _describe_result(result, upload.name, is_sample=is_sample),
             done=is_done,
             faults=faults,

@@ -6,7 +6,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from tidings.console.imports.meanings import MEANINGS
-from tidings.console.imports.words import describe_answer
+from tidings.console.imports.values import ValueQuestion
+from tidings.console.imports.words import describe_answer, name_column
 from tidings.contracts.users import ImportMeaning, ImportOutline
 from tidings.kit.errors import FieldFault, Remedy
 
@@ -16,21 +17,29 @@ _AROUND_FINDING: Final = re.compile(r"\ALine \d+: |\. If .*", re.DOTALL)
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """A doubt about a column. `answers` has the words for each value, which is `parameter=value`."""
+    """A doubt about a column. `answers` has the words for each value, which is `parameter=value`.
+
+    If the doubt is about the column's `values`, the person ticks those that mean no instead.
+    """
 
     column: str
     finding: str
     examples: Sequence[str]
     answers: Mapping[str, str]
+    values: ValueQuestion | None = None
 
 
 def ask_about(doubt: FieldFault, outline: ImportOutline, categories: Mapping[str, str]) -> Question:
     """The question for a fault with the code `doubtful_column`. `categories` has the names by id."""
+    if values := ValueQuestion.of(doubt):
+        return Question(
+            name_column(values.column, outline), finding="", examples=(), answers={}, values=values
+        )
     columns = [one.value.rpartition("=")[0] for one in doubt.remedies if one.parameter == "column"]
     is_about_file = not columns or any(one.parameter == "means" for one in doubt.remedies)
     column = "" if is_about_file else columns[0]
     return Question(
-        column=column,
+        column=name_column(column, outline),
         finding=_AROUND_FINDING.sub("", doubt.message),
         examples=next((one.examples for one in outline.columns if column and one.name == column), ()),
         answers={

@@ -11,6 +11,7 @@ from phonenumbers import SUPPORTED_REGIONS
 
 from tidings.client.imports import TableOptions, doubt_file_name
 from tidings.console.imports.meanings import MEANINGS
+from tidings.console.imports.values import PREFIX, Meanings
 from tidings.console.layout.forms import Form
 from tidings.console.layout.request_context import AnyRequest
 from tidings.contracts.base import slug_of
@@ -97,7 +98,7 @@ class Upload:
         chosen = self.form.text("encoding")
         return chosen if chosen and chosen in ENCODINGS else None
 
-    def options(self, corrections: list[str], keys: dict[str, str]) -> TableOptions:
+    def options(self, corrections: list[str], keys: dict[str, str], meanings: Meanings) -> TableOptions:
         """The options of the import. `corrections` has an entry for each column, which may be empty."""
         clears = self.adds_users and self.form.text("empty_cells") == EmptyCells.CLEAR
         keeps_others = self.adds_users and self.form.text("other_columns") == "attributes"
@@ -109,6 +110,7 @@ class Upload:
             empty_cells=EmptyCells.CLEAR if clears else None,
             other_columns="attributes" if keeps_others else "ignore",
             columns={name: one for name, one in columns.items() if one},
+            values={f"{name}:{value}": one for name, own in meanings.items() for value, one in own.items()},
             sheet=self.sheet,
             encoding=self.encoding,
             date_order=next((one for one in DateOrder if one == self.form.text("date_order")), None),
@@ -138,6 +140,7 @@ def _current_choices(form: Form, mark: str) -> Form:
         outdated = set(form.fields) - {"list", "means"}
     elif has_changed("sheet", "means"):
         outdated = {"column", "key", "do", *filter(_is_answer, form.fields)}
+        outdated |= {name for name in form.fields if name.startswith(PREFIX)}
     elif means := _list_answers(form, "means"):
         return _current_choices(
             Form({**form.fields, "means": means, "shown_means": [], "stated": means}), mark

@@ -18,6 +18,8 @@ from tidings.contracts.users.imports import (
 )
 
 ATTRIBUTES: Final = "attributes."
+MAX_COUNTS: Final = 5
+"""The number of values that the table shows for a column that is left out."""
 _FIELDS: Final = {
     **{kind.name: kind.noun.capitalize() for kind in SINGLE_KINDS},
     "name": "Name",
@@ -116,21 +118,32 @@ def corrections_of_keys(categories: Collection[str]) -> Mapping[str, Mapping[str
     return {**offered_corrections(ImportMeaning.SUBSCRIBERS, categories), "User": {AS_ATTRIBUTE: "Attribute"}}
 
 
+def name_column(column: str, outline: ImportOutline) -> str:
+    """The heading of a column that the API names by its heading, or by `#` and its number."""
+    numbered = {f"#{place}": f"{one.name} (column {place})" for place, one in enumerate(outline.columns, 1)}
+    return numbered.get(column, column)
+
+
 def shown_columns(
     outline: ImportOutline, corrections: Sequence[str], read: Sequence[ImportColumn]
 ) -> list[dict[str, Any]]:
     """The rows of the table of columns. `read` is empty if the file is rejected, and lacks nameless ones."""
     named = iter(read)
-    return [
-        {
-            "name": column.name or f"Column {place + 1}",
-            "examples": column.examples,
-            "is_empty": not column.name and not column.examples,
-            "chosen": corrections[place] if place < len(corrections) else "",
-            "result": _describe_column(found) if column.name and (found := next(named, None)) else "",
-        }
-        for place, column in enumerate(outline.columns)
-    ]
+    rows = []
+    for place, column in enumerate(outline.columns):
+        found = next(named, None) if column.name else None
+        counts = found.values if found and found.values else {}
+        rows.append(
+            {
+                "name": column.name or f"Column {place + 1}",
+                "examples": column.examples,
+                "is_empty": not column.name and not column.examples,
+                "chosen": corrections[place] if place < len(corrections) else "",
+                "result": _describe_column(found) if found else "",
+                "counts": list(counts.items())[:MAX_COUNTS],
+            }
+        )
+    return rows
 
 
 def _describe_column(column: ImportColumn) -> str:

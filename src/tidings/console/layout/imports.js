@@ -24,8 +24,8 @@ async function run(button) {
   running?.abort();
   const own = running = new AbortController(), body = new FormData(importing, button);
   for (const note of importing.querySelectorAll(".rejection")) note.remove();
-  storing = button.value === "import";
-  const answers = button.closest("#questions");
+  storing = button.name === "do" && button.value === "import";
+  const answers = button.closest("#questions, #answered");
   // While a check is running, columns can be corrected, but the result on the page is outdated.
   const locked = importing.querySelectorAll(storing ? "button, input, select" : "button[value=import]");
   for (const one of locked) one.disabled = true;

@@ -9,9 +9,15 @@ from tidings.contracts.users.imports import AS_ATTRIBUTE, Adjustment
 from tidings.kit.errors import FieldFault, Remedy, suggest
 
 
-def advise(message: str, *remedies: Remedy, code: str | None = None, field: str = "$") -> FieldFault:
+def advise(
+    message: str,
+    *remedies: Remedy,
+    code: str | None = None,
+    field: str = "$",
+    values: dict[str, int] | None = None,
+) -> FieldFault:
     """A fault without a line. The message must contain the words of each remedy."""
-    return FieldFault(field=field, message=message, code=code, remedies=remedies)
+    return FieldFault(field=field, message=message, code=code, remedies=remedies, values=values)
 
 
 def join_faults(faults: Sequence[FieldFault]) -> FieldFault:
@@ -48,4 +54,5 @@ def at_line(line: int, fault: FieldFault, kind: Adjustment | UnsetType = UNSET) 
         kind=kind,
         code=fault.code,
         remedies=fault.remedies,
+        values=fault.values,
     )

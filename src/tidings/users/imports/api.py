@@ -132,6 +132,23 @@ Columns = Annotated[
         "each column",
     ),
 ]
+Values = Annotated[
+    list[str] | None,
+    QueryParameter(
+        description="What a value in a column or key means: the column's name or `#` and its number, `:`, "
+        "the value, `=`, and then `subscribed`, `unsubscribed`, `non-subscribed` or `bounced`, as in "
+        "`Status:Left=unsubscribed`. The value can be `(empty)`, `(date)`, or `(other)` for all unknown "
+        "ones. An unknown column is then read as consent too. Repeat it for each value",
+    ),
+]
+Review = Annotated[
+    bool,
+    QueryParameter(
+        description="Refuse a table until `value` or `column` explains each unknown column that can sort "
+        "people: one with few values, or with dates or any text in only some rows. In an .xlsx file, the "
+        "colours and notes of rows count as such columns. The columns of a known export need nothing"
+    ),
+]
 FirstRows = Annotated[
     int | None,
     QueryParameter(ge=1, description="A lower limit for the rows, to try the beginning of a large file"),
@@ -201,6 +218,8 @@ async def import_users(
     empty_cells: Empty = EmptyCells.KEEP,
     phone_country: PhoneCountry = None,
     column: Columns = None,
+    value: Values = None,
+    review_columns: Review = False,
     with_rejected: Rejected = False,
     max_rows: FirstRows = None,
 ) -> DuplexResponse:
@@ -223,8 +242,8 @@ async def import_users(
     another address.
 
     The whole file is checked before its first line is stored. It is refused if a row is broken or hidden, or
-    if a column may say who wants no messages and its meaning is not clear. Each error lists as `remedies` the
-    choices that settle it.
+    if a column may say who wants no messages and its meaning is not clear. So is a file with an unknown value
+    in a column of consent. Each error lists as `remedies` the choices that settle it.
 
     Lines are stored in groups of up to 500, each in one transaction. The response has a line of progress
     after each group, a line for each error and warning, and a summary at the end. If the summary is missing,
@@ -239,14 +258,19 @@ async def import_users(
     categories = await add_own_category(audience_store, own_list, known) if own_list else known
     subject = Subject(means or ImportMeaning.SUBSCRIBERS, category, categories)
     _refuse_users_as_json(request, subject)
-    opening = _open_upload(request, upload, workbooks, sheet, report)
-    corrections = read_corrections(column or ())
-    subject.check(audience=audience, confirmed=confirmed, meanings=corrections.meanings.values())
+    reviews = review_columns and subject.adds_users
+    opening = _open_upload(request, upload, workbooks, sheet, report, with_marks=reviews)
+    corrections = read_corrections(column or (), value or ())
+    subject.check(
+        audience=audience, confirmed=confirmed, meanings=corrections.meanings.values(), values=value
+    )
     list_category = await _check_list(import_store, audience_store, audience, may_be_new=bool(own_list))
 
     phones = _build_phone_reader(phone_country or phone_numbers.country)
     subject = replace(subject, implied=_find_implied_category(audience, list_category, subject, corrections))
-    options = Options(phones, other_columns, date_order, decimal_mark, corrections, confirmed, subject)
+    options = Options(
+        phones, other_columns, date_order, decimal_mark, corrections, confirmed, subject, reviews
+    )
     rows = _read_rows(opening, options, report)
 
     assignment = None
@@ -429,14 +453,20 @@ def _max_rows(request: AuthenticatedRequest, asked: int | None = None) -> int:
 
 @asynccontextmanager
 async def _open_upload(
-    request: AuthenticatedRequest, upload: Chunks, workbooks: Workbooks, sheet: str | None, report: Report
+    request: AuthenticatedRequest,
+    upload: Chunks,
+    workbooks: Workbooks,
+    sheet: str | None,
+    report: Report,
+    *,
+    with_marks: bool = False,
 ) -> AsyncIterator[Grid | TextFile]:
-    """The table in an upload, or the text of NDJSON."""
+    """The table in an upload, or the text of NDJSON. `with_marks` also reads a sheet's colours and notes."""
     media_type, parameters = request.content_type
     if media_type == XLSX:
         async with (
             spool(upload, MAX_PACKED, "An .xlsx file") as file,
-            workbooks.open(file, sheet, report) as grid,
+            workbooks.open(file, sheet, report, with_marks=with_marks) as grid,
         ):
             yield grid
     elif media_type == JSON:

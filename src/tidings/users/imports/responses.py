@@ -84,7 +84,13 @@ async def refusing(upload: Chunks) -> AsyncIterator[None]:
         raise ContentTooLarge(f"{error}. Nothing was stored", code="body_too_large") from error
     except UnreadableImport as error:
         faults = [
-            advise(f"Line {one.line}: {one.message}", *one.remedies, code=one.code, field=one.field)
+            advise(
+                f"Line {one.line}: {one.message}",
+                *one.remedies,
+                code=one.code,
+                field=one.field,
+                values=one.values,
+            )
             for one in error.faults
         ]
         message = f"The import cannot be read, and nothing was stored. {join_faults(faults).message}"

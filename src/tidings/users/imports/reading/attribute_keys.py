@@ -30,10 +30,12 @@ class AttributeKeys:
     def __init__(self, header: ColumnNames, subject: Subject, corrections: Corrections) -> None:
         self._header = header
         self._subject = subject
+        self._values = corrections.values
         self._reads_all = find_export(header.cells) is LISTMONK
         self._corrected = self._select_keys(corrections.meanings)
         self._empty_cells = self._select_keys(corrections.empty_cells)
         self._unsettled = self._select_keys(corrections.unsettled)
+        self._read_when_lacking = dict.fromkeys(self._empty_cells)
         self._ignored = [key for key, meaning in self._corrected.items() if meaning == AS_NOTHING]
         self._watches = KeyWatches({key: self._watch_key(key) for key in self._corrected})
         self._never_lacking = set(self._watches)
@@ -124,13 +126,11 @@ class AttributeKeys:
         return advise(message, remedy, field=f"$.{ATTRIBUTE}{key}")
 
     def _read_choices(self, attributes: Mapping[str, object]) -> Iterator[tuple[str, str]]:
-        for key, value in (dict.fromkeys(self._empty_cells) | dict(attributes)).items():
+        for key, value in (self._read_when_lacking | dict(attributes)).items():
             if (watch := self._watches.get(key)) and watch.consent:
-                cell = cell_of(value)
-                yield (
-                    watch.consent,
-                    self._empty_cells.get(key, "") if read_answer(cell) is Answer.EMPTY else cell,
-                )
+                cell = watch.translate(cell_of(value))
+                is_empty = read_answer(cell) is Answer.EMPTY
+                yield watch.consent, self._empty_cells.get(key, "") if is_empty else cell
 
     def _watch_key(self, key: str) -> Watch:
         meaning = self._corrected.get(key)
@@ -142,4 +142,12 @@ class AttributeKeys:
             known = field_of(key) if self._reads_all else None
         consent = known if known and is_consent(known) else None
         is_stated = bool(meaning) and key not in self._unsettled
-        return Watch(key, consent, self._subject, is_stated=is_stated, knows_empty=key in self._empty_cells)
+        if consent and key not in self._unsettled:
+            settled = ColumnPart.ACCOUNT_STATUS if meaning else ColumnPart.CUSTOM_STATUS
+            consent = consent.replace(ColumnPart.ANY_STATUS, settled)
+        values = self._values.select(ATTRIBUTE + key, has_known_words=bool(consent))
+        if values.meanings:
+            self._read_when_lacking[key] = None
+        consent = consent or values.find_added_field(key)
+        knows_empty = key in self._empty_cells
+        return Watch(key, consent, self._subject, values, is_stated=is_stated, knows_empty=knows_empty)

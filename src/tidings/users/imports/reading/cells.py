@@ -6,7 +6,15 @@ from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import NamedTuple, Protocol
 
-from tidings.users.imports.lines import MAX_LINE, TOO_LONG, TextFile, UnreadableImport, take_turns
+from tidings.kit.formats.spreadsheets import unescape_cell
+from tidings.users.imports.lines import (
+    MAX_LINE,
+    TOO_LONG,
+    UNCALCULATED,
+    TextFile,
+    UnreadableImport,
+    take_turns,
+)
 
 SEPARATORS = ",;\t|"
 MAX_ABOVE = 20
@@ -15,6 +23,9 @@ MAX_ABOVE = 20
 _SEPARATOR_LINE = re.compile(r'"?sep=([^\s"]|\t)"?\s*', re.IGNORECASE)
 """A first line that tells Excel the separator."""
 _PHONE = re.compile(r"'?\+?(?:[- ()./]*+\d){7,15}")
+_ERROR_VALUE = re.compile(r"#(?:N/A|REF!|NAME\?|VALUE!|DIV/0!|NUM!|NULL!|SPILL!|CALC!)")
+_MARKED_NUMBER = re.compile(r"'(?![0-9]{2}\Z)[-+(]?[0-9][-0-9 ()./]*")
+"""A number with the apostrophe that marks it as text, as in Shopify's postcodes. `'68` is a year."""
 _BROKEN_QUOTES = (
     "A quotation mark opens a cell of this row, but none closes it at the end of a cell. Remove the mark, or "
     'put the whole cell in quotation marks and write each one inside it twice: "5"" pipe"'
@@ -94,11 +105,16 @@ class CsvGrid:
             raise UnreadableImport(line, _BROKEN_QUOTES) from error
 
 
+type Marks = Mapping[str, Mapping[int, str]]
+"""The colours and the notes of a sheet's rows: a name for each kind, and a text for each marked line."""
+
+
 class ListedGrid:
     """Rows that another reader has already split into cells. `list_rows` begins with the first each time."""
 
-    def __init__(self, list_rows: Callable[[], Iterable[Cells]]) -> None:
+    def __init__(self, list_rows: Callable[[], Iterable[Cells]], marks: Marks = frozendict()) -> None:
         self._list_rows = list_rows
+        self.marks = marks
 
     async def read_beginning(self) -> dict[str, list[Cells]]:
         rows = list[Cells]()
@@ -130,6 +146,27 @@ def is_address_for(field: str | None, cell: str) -> bool:
 def is_contact(cell: str) -> bool:
     """Whether a cell looks like an email address or an international phone number."""
     return is_address(cell) or (cell.startswith("+") and is_address_for("phone", cell))
+
+
+def is_error(cell: str) -> bool:
+    """Whether a cell has the error of a spreadsheet, or a formula without a result."""
+    return cell.startswith("#") and (cell == UNCALCULATED or bool(_ERROR_VALUE.fullmatch(cell)))
+
+
+def describe_error(cell: str, column: str) -> str:
+    """The advice for a cell that `is_error`."""
+    if cell == UNCALCULATED:
+        return (
+            f"The formula in the column {column!r} has no result in the file. Open the file in a "
+            "spreadsheet program, recalculate it and save it, or replace the formula with its value"
+        )
+    return f"{cell} in the column {column!r} is a spreadsheet error. Correct or empty the cell"
+
+
+def unmark(cell: str, *, is_ours: bool) -> str:
+    """A cell without the apostrophe that keeps it as text. `is_ours` is for a file of rejected rows."""
+    text = unescape_cell(cell) if is_ours else cell
+    return text[1:] if _MARKED_NUMBER.fullmatch(text) else text
 
 
 def tidy(cell: str) -> str:

@@ -1,45 +1,55 @@
 """Watches all columns of a table of users for doubts about consent."""
 
+from collections import Counter
 from collections.abc import Iterator
 
 from tidings.contracts.users.imports import AS_CATEGORY
 from tidings.kit.errors import FieldFault
 from tidings.users.imports.advice import advise
 from tidings.users.imports.reading.attribute_keys import AttributeKeys
-from tidings.users.imports.reading.cells import Cells
-from tidings.users.imports.reading.columns import ACCOUNT_ID, ColumnNames, OtherColumns, describe_unknown
+from tidings.users.imports.reading.cells import Cells, unmark
+from tidings.users.imports.reading.columns import (
+    ACCOUNT_ID,
+    IGNORED,
+    ColumnNames,
+    OtherColumns,
+    describe_unknown,
+)
 from tidings.users.imports.reading.confirmations import may_state_confirmation
 from tidings.users.imports.reading.consent import is_about_consent, says_subscribed
-from tidings.users.imports.reading.doubts import Watch
+from tidings.users.imports.reading.doubts import MAX_REMEMBERED, Watch
 from tidings.users.imports.reading.exports import UNSUBSCRIBES, doubt_provider_list, find_export
 from tidings.users.imports.reading.names import EVERYTHING, TEXTS, ColumnPart, is_consent
 from tidings.users.imports.reading.subjects import Subject
+from tidings.users.imports.reading.values import ColumnValues, ValueCounts
+
+MAX_REVIEWED = 20_000
+"""Number of different cells that a review counts, in all columns together."""
 
 
 class ColumnDoubts:
     """Sees every row before the first one is stored."""
 
     def __init__(
-        self, header: ColumnNames, subject: Subject, keys: AttributeKeys, others: OtherColumns
+        self,
+        header: ColumnNames,
+        subject: Subject,
+        keys: AttributeKeys,
+        others: OtherColumns,
+        *,
+        reviews: bool,
     ) -> None:
+        """With `reviews`, each column that can sort people is a doubt, and the ignored ones are counted."""
         self._header = header
+        self._subject = subject
         self._others = others
         self._keys = keys
+        self._reviews = reviews
+        self._is_export = find_export(header.cells) is not None  # its own columns say who gets messages
         self._choices = [(place, one) for place, one in enumerate(header.first_fields) if is_consent(one)]
-        fields: dict[int, str | None] = dict.fromkeys(header.unknown) | dict(self._choices)
-        is_export = find_export(header.cells) is not None  # its own columns say who gets messages
-        self._watches = {
-            place: Watch(
-                header.cells[place],
-                fields[place],
-                subject,
-                is_stated=place in header.stated,
-                knows_empty=place in header.empty_cells,
-                doubts_answers=not (is_export or self._has_own_advice(header.cells[place])),
-                otherwise=others.meaning,
-            )
-            for place in sorted(fields)
-        }
+        self._left_out = [place for place, one in enumerate(header.fields) if reviews and one == IGNORED]
+        places = {*header.unknown, *header.values, *dict(self._choices), *self._left_out}
+        self._watches = {place: self._watch_column(place) for place in sorted(places)}
         emails = [place for place, one in enumerate(header.fields) if one == "email"]
         self._addresses = {
             place: header.phones if one.startswith(TEXTS) else emails
@@ -48,6 +58,25 @@ class ColumnDoubts:
         }
         """For each column about only one channel, the columns with that channel's addresses."""
         self._attributes = [place for place, one in enumerate(header.fields) if one == ColumnPart.ATTRIBUTES]
+
+    def _watch_column(self, place: int) -> Watch:
+        header = self._header
+        name = header.cells[place]
+        consent = header.first_fields[place] if is_consent(header.first_fields[place]) else None
+        is_doubtful = not (self._is_export or self._has_own_advice(name))
+        most = max(MAX_REMEMBERED, MAX_REVIEWED // len(header.cells))
+        return Watch(
+            name,
+            consent,
+            self._subject,
+            header.values.get(place) or ColumnValues({}, has_known_words=bool(consent)),
+            is_stated=place in header.stated or not (consent or place in header.unknown),
+            knows_empty=place in header.empty_cells,
+            doubts_answers=is_doubtful and name not in header.marks,
+            doubts_sorting=self._reviews and (is_doubtful or name in header.marks),
+            otherwise=self._others.meaning,
+            counts=ValueCounts(most, groups_dates=True) if self._reviews and not consent else None,
+        )
 
     def _has_own_advice(self, name: str) -> bool:
         """Whether a column may identify or confirm accounts, which another fault or a warning says."""
@@ -59,25 +88,31 @@ class ColumnDoubts:
         cells = row.cells + [""] * (len(self._header.cells) - len(row.cells))
         for place, watch in self._watches.items():
             # A line needs no answer about a channel whose address it leaves empty.
-            addresses = self._addresses.get(place)
-            if cells[place] or not addresses or any(cells[one] for one in addresses):
-                watch.see(row.line, cells[place])
-            if watch.gives_reasons and cells[place]:
-                watch.see_reason(row.line, cells[place], ((one, cells[at]) for at, one in self._choices))
+            cell = unmark(cells[place], is_ours=self._header.is_ours) if "'" in cells[place] else cells[place]
+            if cell or not (addresses := self._addresses.get(place)) or any(cells[one] for one in addresses):
+                watch.see(row.line, cell)
+            if watch.gives_reasons and cell:
+                choices = ((one, self._watches[at].translate(cells[at])) for at, one in self._choices)
+                watch.see_reason(row.line, cell, choices)
         for place in self._attributes:
             self._keys.see(row.line, cells[place])
 
     def settle_statuses(self) -> None:
         """Read a column `status` as the subscription's if one of its cells says `subscribed`."""
-        for place, watch in list(self._watches.items()):
-            if watch.consent and watch.has_subscribers:
-                self._header.read_as_subscription(place)
-                del self._watches[place]
+        for place, watch in self._watches.items():
+            if watch.has_subscribers:
+                self._header.settle_status(place, ColumnPart.STATUS)
+                watch.consent = self._header.first_fields[place]
+
+    def count_left_out(self) -> dict[int, dict[str, int]]:
+        """In a review, the commonest values of each ignored column, by its index."""
+        return {place: one.list_values() for place in self._left_out if (one := self._watches[place].counts)}
 
     def list_faults(self) -> Iterator[FieldFault]:
         """All doubts. If unknown columns are refused, the last fault names the remaining ones."""
         names = self._header.cells
-        if doubt := doubt_provider_list(names, [names[place] for place in self._header.stated]):
+        own_names = [name for name in names if name not in self._header.marks]
+        if doubt := doubt_provider_list(own_names, [names[place] for place in self._header.stated]):
             yield doubt
             return
         for title in (cell for row in self._header.above for cell in row.cells):
@@ -88,10 +123,13 @@ class ColumnDoubts:
                     UNSUBSCRIBES,
                 )
         unknown = []
+        lower_names = Counter(map(str.casefold, names))
         for place, watch in self._watches.items():
-            if doubt := watch.describe_doubt(names[place]):
+            # An answer about a name would apply to all columns with that name.
+            is_unique = lower_names[names[place].casefold()] == 1
+            if doubt := watch.describe_doubt(names[place] if is_unique else f"#{place + 1}"):
                 yield doubt
-            elif watch.consent is None:
+            elif place in self._header.unknown and place not in self._header.values:
                 unknown.append(names[place])
         yield from self._keys.describe_doubts()
         if unknown and self._others is OtherColumns.REFUSE:

@@ -13,8 +13,9 @@ from tidings.contracts.users.imports import AS_ATTRIBUTE, AS_NOTHING, ImportProb
 from tidings.kit.errors import FieldFault, suggest
 from tidings.users.imports.advice import advise, join_faults, read_as, rename_to, rename_to_attribute
 from tidings.users.imports.lines import UnreadableImport
-from tidings.users.imports.reading.cells import Cells, Grid, is_address, is_contact
+from tidings.users.imports.reading.cells import Cells, Grid, Marks, is_address, is_contact
 from tidings.users.imports.reading.confirmations import CONFIRMED, may_state_confirmation
+from tidings.users.imports.reading.consent import part_of
 from tidings.users.imports.reading.names import (
     ALSO_ATTRIBUTES,
     ATTRIBUTE,
@@ -25,11 +26,13 @@ from tidings.users.imports.reading.names import (
     ColumnPart,
     attribute_named,
     field_of,
+    is_added,
     is_consent,
     looks_like_consent,
     may_be_address,
     plain,
 )
+from tidings.users.imports.reading.values import ColumnValues
 
 MAX_NAMED = 50
 IDENTIFYING = frozenset({"external_id", "email", "phone", "token"})
@@ -65,6 +68,8 @@ class ColumnNames:
     A column can have two fields, which are separated by a line end. `unknown` lists the indexes of unknown
     columns, and `stated` of those whose meaning the caller has named. `empty_cells` has the cell that an
     empty one stands for, where that is known. `phones` lists the indexes of phone numbers, the best first.
+    `values` has the meanings that the caller has given to the values of a column. The last columns are a
+    sheet's `marks`.
 
     `above` contains the rows before the header. If the file has no header, `first_row` has the cells of its
     `line`, and the columns are numbered. `name` reads the names of a later header.
@@ -79,6 +84,8 @@ class ColumnNames:
     phones: Sequence[int] = ()
     stated: Collection[int] = ()
     empty_cells: Mapping[int, str] = dataclasses.field(default_factory=dict)
+    values: Mapping[int, ColumnValues] = dataclasses.field(default_factory=dict)
+    marks: Marks = frozendict()
     above: Sequence[Cells] = ()
     first_row: Sequence[str] = ()
     name: Names = field_of
@@ -88,10 +95,16 @@ class ColumnNames:
         """The first field of each column; empty if it has none."""
         return [(one or "").partition("\n")[0] for one in self.fields]
 
-    def read_as_subscription(self, place: int, part: ColumnPart = ColumnPart.STATUS) -> None:
-        """Read a column `status` as the state of the subscription, not of the account."""
+    @cached_property
+    def is_ours(self) -> bool:
+        """Whether Tidings has written this file, with the rejected rows of another."""
+        return any(map(is_added, self.cells))
+
+    def settle_status(self, place: int, part: ColumnPart) -> None:
+        """Read a column `status` as the state of the subscription, or as that of the account."""
+        unsettled = part_of(self.first_fields[place])
         for fields in (self.fields, self.first_fields):
-            fields[place] = str(fields[place]).replace(ColumnPart.ANY_STATUS, part, 1)
+            fields[place] = str(fields[place]).replace(unsettled, part, 1)
 
 
 Names = Callable[[str], str | None]
@@ -170,6 +183,11 @@ async def read_below(grid: Grid, header: ColumnNames) -> AsyncIterator[Cells]:
     if not header.first_row:
         await anext(rows, None)
     async for row in rows:
+        # A row without an address may be a heading, which a further cell would disguise.
+        if header.marks and any(map(is_contact, row.cells)):
+            row.cells.extend(texts.get(row.line, "") for texts in header.marks.values())
+        elif header.marks:
+            row.cells.extend("" for _ in header.marks)
         yield row
 
 

@@ -28,7 +28,7 @@ _ADDRESS_WORDS = re.compile(r"email|address|phone|number")
 
 
 def find_confirming_column(names: Sequence[str], *, is_exact: bool) -> int | None:
-    """The index of the column `confirmed` in a file with accounts. Unless it `is_exact`, a similar name does.
+    """The index of the column `confirmed` in a file with accounts. Unless `is_exact`, a similar name counts.
 
     A confirmation covers all addresses of a line, so `email_verified` only counts without phone numbers.
     """

@@ -1,16 +1,16 @@
 """Reads consent from exports: opt-outs from emails and text messages, and addresses that bounced."""
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum, auto
+from functools import lru_cache
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import SuppressionReason
 from tidings.contracts.users.imports import AS_CATEGORY
 from tidings.users.imports.reading.names import (
-    ATTRIBUTE,
     EVERYTHING,
     MAY_REFUSE,
     TEXTS,
@@ -21,7 +21,6 @@ from tidings.users.opt_outs.rules import Choice
 from tidings.users.readings.dates import is_date
 from tidings.users.readings.words import boolean_of, is_nothing, tags_of
 
-_WANTED = {Channel.EMAIL: "emails", Channel.SMS: "text messages"}
 _LONGEST_CHOICE = 60
 """A longer cell is a note, even if it mentions consent."""
 _REFUSING_CELL = re.compile(
@@ -30,6 +29,10 @@ _REFUSING_CELL = re.compile(
 _LETTERS = re.compile(r"[^\W\d_]{2}")
 _FIRST_WORD = re.compile(r"([^\W\d_]{2,})[, !]")
 _WORD = re.compile(r"[^\W\d_][^\W\d_A-Z]*")
+_CODES = (re.compile(r"-?[0-9][0-9.,]*"), re.compile(r"[^\W\d_]{1,2}"))
+"""Numbers, and letters such as those of a gender or a country."""
+_MIN_SHARE_OF_ANSWERS = 0.1
+"""The share of a column's filled lines that must answer, if some say yes and others no."""
 
 
 class Answer(Enum):
@@ -126,7 +129,7 @@ def consent_in(cells: Sequence[tuple[str, str]], *, has_phone: bool, category: s
     cell about them. With a `category`, opt-outs are only from that one, unless they say otherwise.
 
     Raises:
-        ValueError: a cell's meaning is unknown. The text says what to do.
+        ValueError: a cell's meaning is unknown.
     """
     consent = Consent()
     cells = [
@@ -180,6 +183,14 @@ def is_choice(field: str, cell: str) -> bool:
     return all(_meaning_of(one) for _, one in _split_choices(field, cell))
 
 
+def is_clear(field: str, cell: str) -> bool:
+    """Whether `consent_in` can read a cell."""
+    return all(
+        _meaning_of(one) is _Meaning.NOTHING or _interpret_cell(part_of(field), one)
+        for _, one in _split_choices(field, cell)
+    )
+
+
 def _split_choices(field: str, cell: str) -> list[tuple[str, str]]:
     """The choices in a cell, each with its field. A list has several."""
     listed = [_CHANNEL.fullmatch(one) for one in tags_of(cell)] if cell.startswith("[") else []
@@ -199,17 +210,26 @@ def read_answer(cell: str) -> Answer:
     return Answer.NO if meaning else Answer.OTHER
 
 
-def has_yes_and_no(cells: Collection[str]) -> bool:
-    """Whether most of the different values in a column are a yes, a no or a tick."""
-    values = [cell for cell in cells if not is_nothing(cell)]
-    return sum(map(_is_yes_or_no, values)) * 2 > len(values)
+def has_yes_and_no(counts: Mapping[str, int], others: int) -> bool:
+    """Whether a column holds answers, by the number of lines with each cell, and with `others`."""
+    filled = {cell: count for cell, count in counts.items() if not is_nothing(cell)}
+    answers = {cell: answer for cell in filled if (answer := _read_any_answer(cell)) is not None}
+    for code in _CODES:
+        # `0` beside `7` and `12` is a count, and `F` beside `M` does not mean false.
+        codes = set(filter(code.fullmatch, filled))
+        if len(codes & answers.keys()) * 2 <= len(codes):
+            answers = {cell: answer for cell, answer in answers.items() if cell not in codes}
+    needed = _MIN_SHARE_OF_ANSWERS if len(set(answers.values())) > 1 else 0.5
+    return sum(map(filled.__getitem__, answers)) > needed * (sum(filled.values()) + others)
 
 
-def _is_yes_or_no(cell: str) -> bool:
+def _read_any_answer(cell: str) -> bool | None:
+    """Whether a cell is a yes or a tick, or a no; None if it is not an answer."""
     if phrase := _FIRST_WORD.match(cell):  # forms write `No, thanks`
-        return boolean_of(phrase[1]) is not None
-    is_answer = _meaning_of(cell) in {_Meaning.YES, _Meaning.NO, _Meaning.NEVER_AGREED}
-    return is_answer and not is_date(cell)
+        return boolean_of(phrase[1])
+    meaning = _meaning_of(cell)
+    is_answer = meaning in {_Meaning.YES, _Meaning.NO, _Meaning.NEVER_AGREED} and not is_date(cell)
+    return meaning is _Meaning.YES if is_answer else None
 
 
 def read_yes_or_no(cell: str) -> bool | None:
@@ -255,6 +275,7 @@ def is_about_consent(cell: str) -> bool:
     return bool(MAY_REFUSE.search(letters)) and any(MAY_REFUSE.match(plain(cell[one:])) for one in starts)
 
 
+@lru_cache(maxsize=32)  # each cell is judged several times, and most columns have few different ones
 def _meaning_of(cell: str) -> _Meaning | None:
     if (boolean := boolean_of(cell.removesuffix(".0"))) is not None:
         return _Meaning.YES if boolean else _Meaning.NO
@@ -282,15 +303,7 @@ def _parse_consent(channel: Channel, part: ColumnPart, cell: str, category: str 
             return Consent(suppressed=SuppressionReason.HARD_BOUNCE)
         case _Meaning.COMPLAINED:
             return Consent(frozenset({Choice(channel=channel)}), SuppressionReason.COMPLAINT)
-    if part in _YES_MEANS:
-        words = f"yes if {part.value!r} is true of this user, and otherwise no"
-    else:
-        words = "yes or no" if part is ColumnPart.SUBSCRIBED else "subscribed or unsubscribed"
-    raise ValueError(
-        f"{cell!r} in the column for {part.value!r} does not say whether this user wants "
-        f"{_WANTED[channel]}. Write {words}. If the column is about something else, put {ATTRIBUTE!r} "
-        "before its name"
-    )
+    raise ValueError(f"The meaning of {cell!r} in the column for {part.value!r} is unknown")
 
 
 _YES_MEANS = {
@@ -309,24 +322,31 @@ _AS_ANSWER: dict[_Meaning | None, _Meaning] = {
 """Yes and no in a column that asks for consent."""
 
 
-def _interpret_open_status(part: ColumnPart, word: str) -> _Meaning | None:
-    """The meaning of a word in a column whose unknown words are not about consent; None if it is unclear."""
-    is_type = part is ColumnPart.SUBSCRIBER_TYPE
-    if known := (_STATUS_WORDS if is_type else _CLEAR_WORDS).get(word):
-        return known
-    is_unclear = MAY_REFUSE.search(word) or (is_type and word in {"canceled", "no"})
-    return None if is_unclear else _Meaning.AGREED
+def _interpret_status(part: ColumnPart, cell: str) -> _Meaning | None:
+    """The meaning of a cell in a column of statuses; None if it is unknown."""
+    word = plain(cell)
+    meaning = _meaning_of(cell)
+    if word in _CLEAR_WORDS or meaning is _Meaning.AGREED:
+        return meaning
+    if part is ColumnPart.CUSTOM_STATUS and any(map(may_be_refusal, [cell, *cell.split()])):
+        return None
+    if part in {ColumnPart.ACCOUNT_STATUS, ColumnPart.CUSTOM_STATUS}:
+        return None if MAY_REFUSE.search(word) else _Meaning.AGREED
+    # A date or an `x` can just as well mark the end of a subscription.
+    if part is ColumnPart.ANY_STATUS or word == "x" or is_date(cell):
+        return None
+    has_left = part is ColumnPart.STATED_STATUS and word in _UNCLEAR
+    return _Meaning.REFUSED if has_left else _AS_ANSWER.get(meaning, meaning)
 
 
 def _interpret_cell(part: ColumnPart, cell: str) -> _Meaning | None:
-    """The state of the subscription, from a cell and its column; None if it is unclear."""
-    word = plain(cell)
+    """The state of the subscription, from a cell and its column; None if it is unknown."""
     meaning = _meaning_of(cell)
-    if part in {ColumnPart.ANY_STATUS, ColumnPart.SUBSCRIBER_TYPE}:
-        return _interpret_open_status(part, word)
+    if part is ColumnPart.SUBSCRIBED:
+        return _AS_ANSWER.get(meaning, meaning)
     if part not in _YES_MEANS:
-        has_left = part is ColumnPart.STATED_STATUS and word in _UNCLEAR
-        return _Meaning.REFUSED if has_left else _AS_ANSWER.get(meaning, meaning)
+        return _interpret_status(part, cell)
+    word = plain(cell)
     if meaning is _Meaning.NO or says_subscribed(cell):
         return _Meaning.AGREED
     is_reason = part in {ColumnPart.BOUNCE_REASON, ColumnPart.OPT_OUT_REASON}
@@ -335,4 +355,4 @@ def _interpret_cell(part: ColumnPart, cell: str) -> _Meaning | None:
     if meaning in {_Meaning.REFUSED, _Meaning.BLOCKED} and word not in _ENDED:
         return _YES_MEANS[part] if part in {ColumnPart.NO_MARKETING, ColumnPart.BLOCKED} else meaning
     # `active` below `unsubscribed` can describe the subscription or the opt-out.
-    return meaning if meaning in {_Meaning.BOUNCED, _Meaning.COMPLAINED} else None
+    return meaning if word in _CLEAR_WORDS or meaning in {_Meaning.BOUNCED, _Meaning.COMPLAINED} else None

@@ -8,6 +8,7 @@ A warning would come too late: no import removes an opt-out, and no email can be
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from tidings.contracts.users.imports import (
     AS_ACCOUNT_STATUS,
@@ -15,16 +16,21 @@ from tidings.contracts.users.imports import (
     AS_CATEGORY,
     EMPTY_MEANS_NO,
     EMPTY_MEANS_NOTHING,
+    OTHER_VALUES,
     ImportProblem,
+    ValueMeaning,
 )
-from tidings.kit.errors import FieldFault
+from tidings.kit.errors import FieldFault, Remedy, suggest
 from tidings.users.imports.advice import advise, read_as
+from tidings.users.imports.lines import UNCALCULATED, UnreadableImport
+from tidings.users.imports.reading.cells import describe_error
 from tidings.users.imports.reading.consent import (
     Answer,
     Consent,
     clear_consent_in,
     has_yes_and_no,
     is_about_consent,
+    is_clear,
     may_be_refusal,
     part_of,
     read_answer,
@@ -32,10 +38,13 @@ from tidings.users.imports.reading.consent import (
 )
 from tidings.users.imports.reading.names import (
     ATTRIBUTE,
+    CONSENT,
     EVERYTHING,
     TEXTS,
+    UNSETTLED,
     ColumnPart,
     attribute_named,
+    field_of,
     has_known_answers,
     is_about_other_things,
     is_about_texts,
@@ -44,6 +53,8 @@ from tidings.users.imports.reading.names import (
     plain,
 )
 from tidings.users.imports.reading.subjects import Subject
+from tidings.users.imports.reading.values import ColumnValues, ValueCounts
+from tidings.users.readings.words import boolean_of
 
 MAX_DOUBTS = 50
 MAX_KEYS = 1_000
@@ -56,8 +67,14 @@ _STATUS = re.compile(r"(?:member|contact|list|reader)?(?:state|status)")
 
 _Choice = tuple[str, str]
 """A condition, and the meaning that the column has under it."""
-_Doubt = tuple[str, Sequence[_Choice]]
-"""A finding about a column, and the choices that settle it."""
+
+
+class _Doubt(NamedTuple):
+    """A finding about a column, and the choices that settle it. So do the meanings of its `values`."""
+
+    finding: str
+    choices: Sequence[_Choice]
+    values: dict[str, int] | None = None
 
 
 @dataclass(slots=True)
@@ -66,57 +83,93 @@ class Watch:
 
     `consent` is the field with which it is read as consent. `is_stated` says that the caller has named its
     meaning, and `knows_empty` that the meaning of its empty cells is known too. With `doubts_answers`, a
-    column of yes and no is a doubt, whatever its name. `otherwise` is the meaning if it is not consent.
+    column of yes and no is a doubt, whatever its name. With `doubts_sorting`, so is every column that can
+    sort people. `otherwise` is the meaning if it is not consent. A watch with `counts` counts all its cells.
     """
 
     name: str
     consent: str | None
     subject: Subject
+    values: ColumnValues
     is_stated: bool = False
     knows_empty: bool = False
     doubts_answers: bool = False
+    doubts_sorting: bool = False
     otherwise: str = AS_ATTRIBUTE
+    counts: ValueCounts | None = None
     has_subscribers: bool = False
     """Whether a cell shows that a column `status` is about subscriptions."""
     _answers: dict[Answer, int] = field(default_factory=dict)
     _suspect: tuple[int, str] | None = None
     _seen: set[str] = field(default_factory=set)
+    _unknown: ValueCounts = field(default_factory=lambda: ValueCounts(MAX_REMEMBERED, groups_dates=True))
+    _needs_meanings: bool = field(init=False)
+    _is_unread: bool = field(init=False)
     _is_doubted: bool = field(init=False)
-    _is_open_status: bool = field(init=False)
+    _is_status: bool = field(init=False)
     _reads_words: bool = field(init=False)
     _counts_answers: bool = field(init=False)
     gives_reasons: bool = field(init=False)
 
     def __post_init__(self) -> None:
-        is_unread = self.consent is None and not self.is_stated
-        part = self.consent and part_of(self.consent)
-        self._is_doubted = is_unread and looks_like_consent(self.name)
-        self._is_open_status = not self.is_stated and (
-            part is ColumnPart.ANY_STATUS or (is_unread and bool(_STATUS.fullmatch(plain(self.name))))
-        )
-        self._reads_words = is_unread and not self._is_doubted and not is_about_other_things(self.name)
-        self.doubts_answers &= (is_unread or self._is_open_status) and not has_known_answers(self.name)
-        self.gives_reasons = is_unread and is_reason(self.name)
+        self._needs_meanings = bool(self.consent or self.values.meanings)
+        self.is_stated |= self._needs_meanings and not self.values.has_known_words
+        self._is_unread = self.consent is None and not self.is_stated
+        self._is_doubted = self._is_unread and looks_like_consent(self.name)
+        self._is_status = self._is_unread and bool(_STATUS.fullmatch(plain(self.name)))
+        self._reads_words = self._is_unread and not self._is_doubted and not is_about_other_things(self.name)
+        self.doubts_answers &= self._is_unread and not has_known_answers(self.name)
+        self.doubts_sorting &= self._is_unread
+        self.gives_reasons = self._is_unread and is_reason(self.name)
         self._counts_answers = (
             self._is_doubted
-            or part is ColumnPart.SUBSCRIBED
+            or self._part is ColumnPart.SUBSCRIBED
             or (not self.is_stated and self.subject.find_unread_category(self.name) is not None)
         )
+        if self._is_unread:
+            self.counts = self.counts or ValueCounts(MAX_REMEMBERED, groups_dates=False)
+
+    @property
+    def _part(self) -> ColumnPart | None:
+        return part_of(self.consent) if self.consent else None
 
     def see(self, line: int, cell: str) -> None:
         """Take note of a cell, also an empty one."""
+        counts = self.counts
+        if self._needs_meanings:
+            self._see_choice(line, cell)
+        if counts and cell in counts.cells:
+            counts.cells[cell] += 1
+        elif counts:
+            self._see_new(line, cell, counts)
+
+    def _see_choice(self, line: int, cell: str) -> None:
         if cell in self._seen:
             return
-        if is_remembered := len(self._seen) < MAX_REMEMBERED:
+        word = None if cell in self._unknown.cells else self.values.translate(self.consent, cell)
+        if word is None:
+            self._unknown.add(cell)
+            return
+        if len(self._seen) < MAX_REMEMBERED:
             self._seen.add(cell)
-        if self._counts_answers or (self.doubts_answers and is_remembered):
-            self._answers.setdefault(read_answer(cell), line)
-        if self._is_open_status and says_subscribed(cell):
+        if self._counts_answers:
+            self._answers.setdefault(read_answer(word), line)
+        if word == cell and self._part in UNSETTLED and says_subscribed(cell):
             self.has_subscribers = True
-        if self._suspect is None and (
-            (self._is_open_status and may_be_refusal(cell)) or (self._reads_words and is_about_consent(cell))
-        ):
+
+    def _see_new(self, line: int, cell: str, counts: ValueCounts) -> None:
+        is_suspect = self._suspect is None and (
+            (self._is_status and may_be_refusal(cell)) or (self._reads_words and is_about_consent(cell))
+        )
+        if is_suspect:
             self._suspect = line, cell
+        is_counted = counts.add(cell, is_notable=is_suspect or boolean_of(cell) is not None)
+        if self._counts_answers or (self.doubts_answers and is_counted):
+            self._answers.setdefault(read_answer(cell), line)
+
+    def translate(self, cell: str) -> str:
+        """A cell as it is read, in a file without doubts."""
+        return self.values.translate(self.consent, cell) or "" if self.values.meanings else cell
 
     def see_reason(self, line: int, cell: str, choices: Iterable[tuple[str, str]]) -> None:
         """Take note of the reason for an opt-out, if the `choices` of its line do not contain one."""
@@ -126,21 +179,44 @@ class Watch:
 
     def describe_doubt(self, column: str | None, noun: str = "column") -> FieldFault | None:
         """The doubt, once all cells are seen. `column` is the name in a correction; None in NDJSON."""
+        if UNCALCULATED in self._unknown.cells:
+            return advise(describe_error(UNCALCULATED, self.name))
         found = self._find_doubt()
         if found is None:
             return None
-        finding, choices = found
-        sentences = [f"The {noun} {self.name[:100]!r} {finding}"]
+        sentences = [f"The {noun} {self.name[:100]!r} {found.finding}"]
         remedies = []
-        for condition, meaning in choices:
+        for condition, meaning in found.choices:
             if column:
                 remedies.append(read_as(column, meaning))
                 sentences.append(f"If {condition}, {remedies[-1]}")
             else:
                 sentences.append(f"If {condition}, {self._describe_change(meaning)}")
-        if column and any(meaning.endswith(EMPTY_MEANS_NO) for _, meaning in choices):
+        if column and any(meaning.endswith(EMPTY_MEANS_NO) for _, meaning in found.choices):
             sentences.append("You can also write no in the empty cells")
-        return advise(". ".join(sentences), *remedies, code=ImportProblem.DOUBTFUL_COLUMN)
+        if found.values:
+            advice, *for_value = self._ask_for_meanings(column or self.name, found.values)
+            sentences.insert(1, advice)
+            remedies += for_value
+        return advise(
+            ". ".join(sentences), *remedies, code=ImportProblem.DOUBTFUL_COLUMN, values=found.values
+        )
+
+    def _ask_for_meanings(self, column: str, values: dict[str, int]) -> tuple[str, Remedy, Remedy]:
+        """The sentences that list the values, and the remedies for the first: for no, and for yes."""
+        first = next(iter(values))
+        # A no below `Newsletter` only refuses marketing, however it is worded.
+        no = ValueMeaning.NON_SUBSCRIBED if self._part is ColumnPart.SUBSCRIBED else ValueMeaning.UNSUBSCRIBED
+        stop = suggest("value", f"{column}:{first}={no}")
+        keep = suggest("value", f"{column}:{first}={ValueMeaning.SUBSCRIBED}")
+        listed = ", ".join(
+            f"{value!r} ({count:,} line{'s' * (count > 1)})" for value, count in values.items()
+        )
+        advice = f"Say what each of these means: {listed}. If {first!r} marks users who said no, {stop}"
+        advice += f". If they should get your messages, {keep}"
+        if len(values) > 1:
+            advice += f". The value {OTHER_VALUES} stands for all that you do not name"
+        return advice, stop, keep
 
     def _find_doubt(self) -> _Doubt | None:
         category = None if self.is_stated else self.subject.find_unread_category(self.name)
@@ -149,30 +225,45 @@ class Watch:
             choices = self._agree("it says who wants that category", AS_CATEGORY + category.id)
             if self.consent:
                 choices += self._agree("it is about other messages", self._own_meaning())
-            return finding, [*choices, self._not_consent]
-        if self._is_doubted:
-            return "may say who wants no messages, but its meaning is unknown", self._list_meanings()
-        if self._suspect:
-            return self._doubt_cell(*self._suspect)
-        if self.doubts_answers and has_yes_and_no(self._seen):
-            return "answers with yes or no, but its meaning is unknown", self._list_meanings()
+            return _Doubt(finding, [*choices, self._not_consent])
+        if self._is_unread and self.counts:
+            return self._doubt_unread(self.counts)
+        # A column `status` may have been settled since its cells were seen.
+        if unknown := self._unknown.list_values(lambda cell: not self.values.translate(self.consent, cell)):
+            return _Doubt("has values whose meaning is unknown", self._list_other_readings(unknown), unknown)
         if self.consent and self._counts_answers and self._has_gaps():
             finding = f"has yes in some lines, and an empty cell in line {self._answers[Answer.EMPTY]}"
             choices = self._agree("yes means that the user agrees", self._own_meaning())
-            return finding, [*choices, self._not_consent]
+            return _Doubt(finding, [*choices, self._not_consent])
         return None
 
-    def _doubt_cell(self, line: int, cell: str) -> _Doubt:
-        evidence = f"has {cell[:100]!r} in line {line}"
-        if self.gives_reasons:
-            choice = ("any text in it means an opt-out", self._channel + ColumnPart.OPT_OUT_REASON)
-            return f"{evidence}, but that line has no opt-out", [choice, self._not_consent]
-        if self.consent:
-            return f"{evidence}, which can describe a subscription or an account", [
-                ("these users want no messages", ColumnPart.STATUS),
-                ("it describes accounts, which still get messages", AS_ACCOUNT_STATUS),
-            ]
-        return f"{evidence}, but is not read as consent", self._list_meanings()
+    def _doubt_unread(self, counts: ValueCounts) -> _Doubt | None:
+        if self._is_doubted:
+            return _Doubt("may say who wants no messages, but its meaning is unknown", self._list_meanings())
+        if self._suspect:
+            line, cell = self._suspect
+            evidence = f"has {cell[:100]!r} in line {line}"
+            if self.gives_reasons:
+                choice = ("any text in it means an opt-out", self._channel + ColumnPart.OPT_OUT_REASON)
+                return _Doubt(f"{evidence}, but that line has no opt-out", [choice, self._not_consent])
+            choices = [] if self.doubts_sorting else self._list_meanings()
+            return _Doubt(f"{evidence}, but is not read as consent", choices, counts.list_values())
+        if self.doubts_answers and has_yes_and_no(counts.cells, counts.others):
+            return _Doubt("answers with yes or no, but its meaning is unknown", self._list_meanings())
+        if self.doubts_sorting and counts.can_sort_people():
+            return _Doubt("can sort people, but is not read as consent", [], counts.list_values())
+        return None
+
+    def _list_other_readings(self, unknown: Iterable[str]) -> list[_Choice]:
+        """The choices that settle unknown values without a meaning for each."""
+        if not self.values.has_known_words:
+            return []
+        if self._part not in UNSETTLED:
+            return [self._not_consent]
+        of_accounts = ("the column describes accounts, which still get messages", AS_ACCOUNT_STATUS)
+        if all(is_clear(ColumnPart.STATED_STATUS, one) for one in unknown):
+            return [("the column describes the subscription", ColumnPart.STATUS), of_accounts]
+        return [of_accounts]
 
     @property
     def _not_consent(self) -> _Choice:
@@ -239,10 +330,17 @@ class KeyWatches(dict[str, Watch]):
     """A watch for each key of a file's JSON objects."""
 
     def admits(self, key: str) -> bool:
-        """Whether a new key gets a watch. Beyond the limit, only one with a suspicious name does."""
+        """Whether a new key gets a watch. Beyond the limit, only one with a suspicious name does.
+
+        Raises:
+            UnreadableImport: there are too many of those too.
+        """
         if len(self) < MAX_KEYS:
             return True
-        return len(self) < MAX_KEYS + MAX_DOUBTS and looks_like_consent(key)
+        is_suspicious = looks_like_consent(key) or field_of(key) in CONSENT
+        if is_suspicious and len(self) >= MAX_KEYS + MAX_DOUBTS:
+            raise UnreadableImport(1, f"The file has more than {MAX_KEYS:,} different keys. Remove some")
+        return is_suspicious
 
     def describe_doubts(self, *, is_nested: bool) -> Iterator[FieldFault]:
         """The doubts about all keys. `is_nested` says that they are in the column `attributes` of a table."""

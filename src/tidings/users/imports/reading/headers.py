@@ -13,12 +13,11 @@ from tidings.contracts.users.imports import (
     AS_NOTHING,
     EMPTY_MEANS_NO,
     EMPTY_MEANS_NOTHING,
-    ImportProblem,
 )
 from tidings.kit.errors import FieldFault, invalid_field
 from tidings.users.imports.advice import advise
 from tidings.users.imports.lines import UnreadableImport
-from tidings.users.imports.reading.cells import Grid
+from tidings.users.imports.reading.cells import Grid, Marks
 from tidings.users.imports.reading.columns import (
     IDENTIFYING,
     IGNORED,
@@ -51,6 +50,7 @@ from tidings.users.imports.reading.names import (
 )
 from tidings.users.imports.reading.subjects import Subject
 from tidings.users.imports.reading.surveys import LONGEST_EXAMPLE, MAX_EXAMPLES
+from tidings.users.imports.reading.values import StatedValues
 
 OUTLINED_LINES = 200
 
@@ -65,11 +65,13 @@ class Corrections:
 
     `empty_cells` has the cell that an empty one stands for, if a correction says so. `unsettled` has the
     columns that are only called a status, which leaves open whether they are about the subscription.
+    `values` says what single values mean.
     """
 
     meanings: Mapping[str, str] = field(default_factory=dict)
     empty_cells: Mapping[str, str] = field(default_factory=dict)
     unsettled: Mapping[str, str] = field(default_factory=dict)
+    values: StatedValues = field(default_factory=StatedValues)
 
     def __bool__(self) -> bool:
         return bool(self.meanings)
@@ -80,8 +82,8 @@ class Corrections:
         return field_of(next(meanings, "")) or field_of(name)
 
 
-def read_corrections(written: Sequence[str]) -> Corrections:
-    """The corrections in the parameter `column`.
+def read_corrections(written: Sequence[str], values: Sequence[str]) -> Corrections:
+    """The corrections in the parameters `column` and `value`.
 
     Raises:
         Unprocessable: one is not valid.
@@ -110,7 +112,7 @@ def read_corrections(written: Sequence[str]) -> Corrections:
         if known.endswith(ColumnPart.ANY_STATUS):
             unsettled[column] = meaning
         meanings[column] = _STATUSES.get(meaning, meaning)
-    return Corrections(meanings, empty_cells, unsettled)
+    return Corrections(meanings, empty_cells, unsettled, StatedValues(values))
 
 
 def read_header(
@@ -129,15 +131,51 @@ def read_header(
     read = _read_columns(header, meant, others)
     empty_cells = by_index(header, corrections.empty_cells)
     stated = meant.keys() - by_index(header, corrections.unsettled).keys()
-    if export := find_export(header.cells):
-        for place, letters in enumerate(map(plain, header.cells)):
-            if letters in export.optional:
-                empty_cells.setdefault(place, "")
-            if export.has_status and letters == "status" and place not in meant:
-                read.read_as_subscription(place, ColumnPart.STATED_STATUS)
+    export = find_export(header.cells)
+    for place, letters in enumerate(map(plain, header.cells)):
+        if export and letters in export.optional:
+            empty_cells.setdefault(place, "")
+        if not read.first_fields[place].endswith(ColumnPart.ANY_STATUS):
+            continue
+        if place in stated:
+            read.settle_status(place, ColumnPart.ACCOUNT_STATUS)
+        elif export and place not in meant:
+            is_own = export.has_status and letters == "status"
+            read.settle_status(place, ColumnPart.STATED_STATUS if is_own else ColumnPart.CUSTOM_STATUS)
     hint = describe_export(header.cells, subject)
     warnings = [*filter(None, [hint]), *read.warnings, *_warn_of_missing_header(read, corrections)]
     return replace(read, warnings=warnings, stated=stated, empty_cells=empty_cells)
+
+
+def add_marks(header: ColumnNames, marks: Marks) -> ColumnNames:
+    """The header with an unknown column for each kind of mark. These never become attributes."""
+    places = range(len(header.cells), len(header.cells) + len(marks))
+    return replace(
+        header,
+        cells=[*header.cells, *marks],
+        fields=[*header.fields, *(IGNORED for _ in marks)],
+        unknown=[*header.unknown, *places],
+        marks=marks,
+    )
+
+
+def add_values(header: ColumnNames, stated: StatedValues, others: OtherColumns) -> ColumnNames:
+    """The header with the meanings of values. An unknown column in which one means no is read as consent."""
+    fields = list(header.fields)
+    values = {}
+    for place, (name, own) in enumerate(zip(header.cells, header.first_fields, strict=True)):
+        if own and not is_consent(own) and not own.startswith(ATTRIBUTE):
+            continue
+        column = stated.select(name, f"#{place + 1}", has_known_words=is_consent(own))
+        if not column.meanings:
+            continue
+        values[place] = column
+        if not column.has_known_words:
+            is_refused = place in header.unknown and others is OtherColumns.REFUSE
+            fields[place] = "\n".join(
+                filter(None, [column.find_added_field(name), None if is_refused else own])
+            )
+    return replace(header, fields=fields, values=values)
 
 
 def _read_columns(header: ColumnNames, meant: Mapping[int, str], others: OtherColumns) -> ColumnNames:

@@ -31,13 +31,17 @@ class ColumnPart(StrEnum):
     STATED_STATUS = "status of the subscription"
     """Like `STATUS`, but known from the caller or the export. `canceled` and `paused` are opt-outs."""
     ANY_STATUS = "status of the subscription or the account"
-    SUBSCRIBER_TYPE = "subscriber type"
-    """Like `STATUS`, but its other words name kinds of subscribers, such as Buttondown's `premium`."""
+    ACCOUNT_STATUS = "status of the account"
+    """Only the caller can say this of a column. Only words such as `unsubscribed` are about consent in it."""
+    CUSTOM_STATUS = "custom status"
+    """A field `status` that a customer has added to a known product, whose own columns state the consent."""
     BOUNCED = "bounced"
     BOUNCE_REASON = "reason of a bounce"
     COMPLAINED = "reported spam"
 
 
+UNSETTLED = frozenset({ColumnPart.ANY_STATUS, ColumnPart.CUSTOM_STATUS})
+"""Statuses of which only their cells, or the caller, can say whether they are about the subscription."""
 TEXTS = "text messages: "
 """Begins the field of a consent column that is about text messages, as in `SMS blacklisted`."""
 EVERYTHING = "everything: "
@@ -85,10 +89,9 @@ FIELDS: Mapping[str, str] = {
     "acepta marketing por correo electrónico; suscrito",
     ColumnPart.STATUS: "subscription status; subscriber status; subscribe status; email status; "
     "email marketing status; email subscriber status; newsletter status; "
-    "email subscription status; marketing contact status",
+    "email subscription status; marketing contact status; subscriber type",
     ColumnPart.STATED_STATUS: "status of the subscription",
     ColumnPart.ANY_STATUS: "status; statut; estado",
-    ColumnPart.SUBSCRIBER_TYPE: "subscriber type",
     ColumnPart.BOUNCED: "bounced; hard bounced; clean time; portal bounce; global bounce; "
     "invalid email address; email bounced date",
     ColumnPart.BOUNCE_REASON: "email hard bounce reason",

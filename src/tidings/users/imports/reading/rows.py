@@ -64,6 +64,8 @@ class Options:
     confirmed: bool | None = None
     """Whether addresses are confirmed, for lines that do not say so themselves."""
     subject: Subject = field(default_factory=Subject)
+    reviews_columns: bool = False
+    """Whether each unknown column that can sort people is a doubt."""
 
 
 def at_fault(line: int, faults: Sequence[FieldFault]) -> Row:

@@ -1,9 +1,10 @@
-"""Reads the facts in the XML of a sheet that calamine leaves out: formulas, hidden rows and formats."""
+"""Reads the facts in the XML of a sheet that calamine leaves out: formulas, hidden rows, styles, notes."""
 
 import posixpath
 import re
 from io import BytesIO
 from shutil import copyfileobj
+from string import ascii_uppercase
 from xml.etree.ElementTree import Element, fromstring
 from zipfile import ZipFile
 
@@ -20,6 +21,7 @@ _STYLED_NUMBER = re.compile(
     rb'(?=[^<>]*\bs="(\d{1,9})")[^<>]*><v>(\d+)</v>'
 )
 _STYLED_CELL = re.compile(rb'<c (?=[^<>]*\br="([A-Z]{1,3})(\d{1,9})")(?=[^<>]*\bs="(\d{1,9})")')
+_BLACK = ({"theme": "1"}, {"rgb": "FF000000"}, {"indexed": "8"}, {"auto": "1"})
 _NOT_DIGITS = re.compile(r'"[^"]*"|\[[^\[\]]*\]|\\.|[.;].*')
 """The parts of a number format that are not the digits before the decimal mark: texts, colours, decimals."""
 
@@ -50,7 +52,8 @@ class Sheet:
             for key, value in one.items()
             if key.endswith("}id")
         }
-        self._xml = self._read_part(self._others.pop(name))
+        self._path = self._others.pop(name)
+        self._xml = self._read_part(self._path)
         if prefix := re.search(rb"<(\w+:)worksheet\b", self._xml[:1000]):
             self._xml = self._xml.replace(b"<" + prefix[1], b"<").replace(b"</" + prefix[1], b"</")
 
@@ -85,6 +88,47 @@ class Sheet:
             for letters, row, style in (_STYLED_CELL.findall(self._xml) if struck else ())
             if int(style) in struck
         ]
+
+    def coloured_rows(self) -> dict[int, frozenset[str]]:
+        """The backgrounds and the colours of text in each row that has some, by its number from 1."""
+        styles = self._parse_styles()
+        fonts = [_name_colour(font) for font in styles.iterfind("{*}fonts/{*}font")]
+        # The first font is the sheet's usual one, and the first two fills are reserved.
+        inks = {str(number): colour for number, colour in enumerate(fonts) if colour and colour != fonts[0]}
+        colours = {
+            number: own
+            for number, one in enumerate(styles.iterfind("{*}cellXfs/{*}xf"))
+            if (own := frozenset([one.get("fillId", "0"), inks.get(one.get("fontId", ""), "0")]) - {"0", "1"})
+        }
+        rows: dict[int, frozenset[str]] = {}
+        for cell in _STYLED_CELL.finditer(self._xml) if colours else ():
+            if own := colours.get(int(cell[3])):
+                earlier = rows.setdefault(int(cell[2]), own)
+                if not own <= earlier:
+                    rows[int(cell[2])] = earlier | own
+        return rows
+
+    def notes(self) -> dict[int, str]:
+        """The notes and comments on the cells of each row that has some, by its number from 1."""
+        folder, file = posixpath.split(self._path)
+        links = f"{folder}/_rels/{file}.rels"
+        targets = {
+            link.get("Type", "").rpartition("/")[2]: link.get("Target", "")
+            for link in (self._parse_part(links) if links in self._parts else ())
+        }
+        by_cell: dict[str, str] = {}
+        # Excel repeats each threaded comment as a note, behind a long explanation.
+        for target in filter(None, map(targets.get, ("comments", "threadedComment"))):
+            texts: dict[str, str] = {}
+            for note in self._parse_part(posixpath.join(folder, target)).iterfind(".//*[@ref]"):
+                cell = note.attrib["ref"]
+                texts[cell] = f"{texts.get(cell, '')} {''.join(note.itertext())}"
+            by_cell |= texts
+        rows: dict[int, str] = {}
+        for cell, text in by_cell.items():
+            number = int(cell.partition(":")[0].lstrip(ascii_uppercase))
+            rows[number] = " ".join(f"{rows.get(number, '')} {text}".split())
+        return rows
 
     def others_with_data(self) -> list[str]:
         """The names of the workbook's other sheets that have a value, even hidden ones."""
@@ -125,6 +169,14 @@ class Sheet:
 
     def _parse_part(self, path: str) -> Element:
         return fromstring(self._read_part(path))  # noqa: S314 - in a process with limits
+
+
+def _name_colour(font: Element) -> str:
+    """A name for the colour of a font; empty for black, and for a link, which is underlined."""
+    colour = font.find("{*}color")
+    if colour is None or colour.attrib in _BLACK or font.find("{*}u") is not None:
+        return ""
+    return str(sorted(colour.items()))
 
 
 def _normalize_path(path: str) -> str:

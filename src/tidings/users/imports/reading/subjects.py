@@ -37,7 +37,14 @@ class Subject:
                 found.setdefault(name, []).append(one)
         return found
 
-    def check(self, *, audience: str | None, confirmed: bool | None, meanings: Iterable[str]) -> None:
+    def check(
+        self,
+        *,
+        audience: str | None,
+        confirmed: bool | None,
+        meanings: Iterable[str],
+        values: list[str] | None,
+    ) -> None:
         """Check that the parameters of an import fit together. `meanings` are those of corrected columns.
 
         Raises:
@@ -53,6 +60,9 @@ class Subject:
             raise _build_parameter_error(
                 "confirmed", f"A file of {self.means} stores no addresses. Leave this out"
             )
+        if values and not self.adds_users:
+            message = f"In a file of {self.means}, no line counts as subscribed. Leave this out"
+            raise _build_parameter_error("value", message)
         if self.category is not None and self.means is ImportMeaning.BOUNCES:
             raise _build_parameter_error(
                 "category", "An address that bounces gets no category of email. Leave this out"

@@ -3,6 +3,8 @@
 from collections.abc import AsyncIterator, Callable, Mapping
 from dataclasses import dataclass, field
 
+from msgspec import UNSET
+
 from tidings.contracts.readings import DateOrder, DecimalMark
 from tidings.contracts.users import ImportColumn
 from tidings.contracts.users.imports import AS_CATEGORY, Adjustment
@@ -29,7 +31,8 @@ _ABOUT_A_CATEGORY = {
     ColumnPart.STATUS,
     ColumnPart.STATED_STATUS,
     ColumnPart.ANY_STATUS,
-    ColumnPart.SUBSCRIBER_TYPE,
+    ColumnPart.ACCOUNT_STATUS,
+    ColumnPart.CUSTOM_STATUS,
 }
 _SHOWN_AS = {
     ColumnPart.BLOCKED: ColumnPart.UNSUBSCRIBED,
@@ -42,7 +45,8 @@ _SHOWN_AS = {
 class Table:
     """The columns of a file. `readers` has one for each attribute, as soon as `rows` returns a row.
 
-    `category` is the one that the columns of consent are about.
+    `category` is the one that the columns of consent are about. `left_out` counts the commonest values of the
+    ignored columns, by their index.
     """
 
     header: ColumnNames
@@ -50,6 +54,7 @@ class Table:
     date_order: DateOrder | None = None
     decimal_mark: DecimalMark | None = None
     category: str | None = None
+    left_out: Mapping[int, dict[str, int]] = field(default_factory=dict)
     readers: dict[str, ColumnReader] = field(default_factory=dict)
     _warned: set[str] = field(default_factory=set)
 
@@ -63,9 +68,9 @@ class Table:
             self.report.adjust(note(Adjustment.SKIPPED_LINES, line, message))
         examples: list[dict[str, None]] = [{} for _ in self.header.cells]
         self.report.columns = lambda: [
-            _describe_column(name, (fields or "").splitlines(), list(some), self.readers, self.category)
-            for name, fields, some in zip(self.header.cells, self.header.fields, examples, strict=True)
-            if name
+            self._describe_column(place, list(some))
+            for place, some in enumerate(examples)
+            if self.header.cells[place]
         ]
         async for _ in self._survey_attributes(read_rows()):
             yield None
@@ -111,25 +116,21 @@ class Table:
             self._warned.add(warning.message)
             self.report.warnings.append(at_line(self.header.line, warning))
 
-
-def _describe_column(
-    name: str,
-    fields: list[str],
-    examples: list[str],
-    readers: Mapping[str, ColumnReader],
-    category: str | None,
-) -> ImportColumn:
-    reader = next((readers.get(one[len(ATTRIBUTE) :]) for one in fields if one.startswith(ATTRIBUTE)), None)
-    parts = {ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME}
-    return ImportColumn(
-        name=name,
-        fields=["name" if one in parts else one for one in fields if not is_consent(one)],
-        consent=next((_consent_of(one, category) for one in fields if is_consent(one)), None),
-        kind=reader.kind if reader else None,
-        date_order=reader.date_order if reader else None,
-        decimal_mark=reader.decimal_mark if reader else None,
-        examples=examples,
-    )
+    def _describe_column(self, place: int, examples: list[str]) -> ImportColumn:
+        fields = (self.header.fields[place] or "").splitlines()
+        attribute = next((one.removeprefix(ATTRIBUTE) for one in fields if one.startswith(ATTRIBUTE)), "")
+        reader = self.readers.get(attribute)
+        parts = {ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME}
+        return ImportColumn(
+            name=self.header.cells[place],
+            fields=["name" if one in parts else one for one in fields if not is_consent(one)],
+            consent=next((_consent_of(one, self.category) for one in fields if is_consent(one)), None),
+            kind=reader.kind if reader else None,
+            date_order=reader.date_order if reader else None,
+            decimal_mark=reader.decimal_mark if reader else None,
+            examples=examples,
+            values=self.left_out.get(place, UNSET),
+        )
 
 
 def _consent_of(column: str, category: str | None) -> str:

@@ -1,28 +1,25 @@
 """Turns the lines of NDJSON, or the rows of a table, into the rows of an import."""
 
-import re
 from collections.abc import AsyncIterator, Callable, Iterator
 
 import msgspec
 
 from tidings.kit.errors import FieldFault
-from tidings.kit.formats.spreadsheets import unescape_cell
 from tidings.kit.formats.surrogates import replace_lone_surrogates
 from tidings.kit.http.patterns import in_words
 from tidings.users.imports.batches import ReadRow
 from tidings.users.imports.lines import (
     MAX_LINE,
     TOO_LONG,
-    UNCALCULATED,
     TextFile,
     UnreadableImport,
     take_turns,
 )
-from tidings.users.imports.reading.cells import Cells, Grid
+from tidings.users.imports.reading.cells import Cells, Grid, describe_error, is_error, unmark
 from tidings.users.imports.reading.columns import ColumnNames, read_below
 from tidings.users.imports.reading.consent import Answer, read_answer
 from tidings.users.imports.reading.misfits import describe_without_data
-from tidings.users.imports.reading.names import ColumnPart, is_added, is_consent
+from tidings.users.imports.reading.names import ColumnPart, is_consent
 from tidings.users.imports.reading.surveys import Table
 from tidings.users.readings.words import is_always_nothing
 
@@ -36,9 +33,6 @@ _NEVER_TEXT = {"email", "phone", "token", "locale", "time_zone", "expires_at", C
 _NAMING = {"external_id", "name", ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME}
 _NULL = "\\N"
 """A missing value in exports of PostgreSQL and MySQL. Unlike `NULL`, it cannot be a name or an id."""
-_ERROR_VALUE = re.compile(r"#(?:N/A|REF!|NAME\?|VALUE!|DIV/0!|NUM!|NULL!|SPILL!|CALC!)")
-_MARKED_NUMBER = re.compile(r"'(?![0-9]{2}\Z)[-+(]?[0-9][-0-9 ()./]*")
-"""A number with the apostrophe that marks it as text, as in Shopify's postcodes. `'68` is a year."""
 
 
 async def check_ndjson(file: TextFile) -> None:
@@ -108,16 +102,9 @@ def _parse_row[Row: ReadRow](row: Cells, header: ColumnNames, row_of: RowOf[Row]
 
 async def _read_clean_rows(grid: Grid, header: ColumnNames) -> AsyncIterator[Cells]:
     """The rows with exactly one cell for each column."""
-    is_marked = any(map(is_added, header.cells))
     async for line, written, _ in read_below(grid, header):
-        cells = list(
-            map(
-                _clean_cell,
-                header.first_fields,
-                map(unescape_cell, written) if is_marked else written,
-                strict=False,
-            )
-        )
+        unmarked = [unmark(cell, is_ours=header.is_ours) if "'" in cell else cell for cell in written]
+        cells = list(map(_clean_cell, header.first_fields, unmarked, strict=False))
         cells += [""] * (len(header.cells) - len(cells))
         for place, default in header.empty_cells.items():
             if default and read_answer(cells[place]) is Answer.EMPTY and not cells[place].startswith("#"):
@@ -127,31 +114,21 @@ async def _read_clean_rows(grid: Grid, header: ColumnNames) -> AsyncIterator[Cel
 
 def _clean_cell(field: str, cell: str) -> str:
     """The cell, or an empty one if it says that the field has no value. `#N/A` stays an error."""
-    if _MARKED_NUMBER.fullmatch(cell):
-        return cell[1:]
     is_missing = is_always_nothing(cell) if field in _NEVER_TEXT else field in _NAMING and cell == _NULL
     return "" if is_missing and not cell.startswith("#") else cell
 
 
 def _cell_faults(row: Cells, header: ColumnNames) -> Iterator[FieldFault]:
     """One error for each cell without a column, and for each spreadsheet error or formula without result."""
-    for name, fields, cell in zip(header.cells, header.fields, row.cells, strict=True):
+    for place, (name, fields, cell) in enumerate(zip(header.cells, header.fields, row.cells, strict=True)):
         if cell and fields is None:
             yield FieldFault(field="$", message=f"The column with {cell!r} has no name in the header")
-        if not fields or not cell.startswith("#"):
-            continue
-        if cell == UNCALCULATED:
-            message = (
-                f"The formula in the column {name!r} has no result in the file. Open the file in a "
-                "spreadsheet program, recalculate it and save it, or replace the formula with its value"
+        if fields and cell.startswith("#") and is_error(cell) and place not in header.values:
+            field = header.first_fields[place]
+            field = "name" if field in {ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME} else field
+            yield FieldFault(
+                field="$" if is_consent(field) else f"$.{field}", message=describe_error(cell, name)
             )
-        elif _ERROR_VALUE.fullmatch(cell):
-            message = f"{cell} in the column {name!r} is a spreadsheet error. Correct or empty the cell"
-        else:
-            continue
-        field = fields.partition("\n")[0]
-        field = "name" if field in {ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME} else field
-        yield FieldFault(field="$" if is_consent(field) else f"$.{field}", message=message)
 
 
 def _list_filled_cells(row: Cells, header: ColumnNames) -> list[tuple[str, str]]:
@@ -159,11 +136,18 @@ def _list_filled_cells(row: Cells, header: ColumnNames) -> list[tuple[str, str]]
     cells = {
         place: cell
         for place, cell in enumerate(row.cells)
-        if cell and not (cell[0] == "#" and (cell == UNCALCULATED or _ERROR_VALUE.fullmatch(cell)))
+        if cell and not (cell[0] == "#" and is_error(cell))
     }
     filled = [
-        (one, cell) for place, cell in cells.items() for one in (header.fields[place] or "").splitlines()
+        (one, cell)
+        for place, cell in cells.items()
+        for one in (header.fields[place] or "").splitlines()
+        if place not in header.values or not is_consent(one)
     ]
+    for place, values in header.values.items():
+        field = header.first_fields[place]
+        if is_consent(field) and (word := values.translate(field, row.cells[place])):
+            filled.append((field, word))
     phones = [place for place in header.phones if not is_always_nothing(cells.get(place, ""))]
     return [*filled, ("phone", cells[phones[0]])] if phones and phones[0] != header.phones[0] else filled
 

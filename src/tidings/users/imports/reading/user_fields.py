@@ -38,7 +38,7 @@ _IN_LIST = " ::: "
 _ZONE_SIGNS = {"_slash_": "/", "_hyphen_": "-", "_plus_": "+"}
 """HubSpot spells them out, as in `america_slash_new_york`."""
 _NEEDS_IDENTITY = "This line needs an external_id, an email address or a mobile phone number"
-WITHOUT_PHONE = "The line is accepted without the phone number"
+_WITHOUT_PHONE = "The line is accepted without the phone number"
 
 
 def read_user(
@@ -62,7 +62,7 @@ def read_user(
         notes.append(note(Adjustment.DROPPED_CELLS, line, message, "$.email"))
     # Such files may contain landlines, and the caller may not know that Tidings reads this column.
     if not needs_phone and [fault.field for fault in faults] == ["$.phone"]:
-        warning = msgspec.structs.replace(faults[0], message=f"{faults[0].message}. {WITHOUT_PHONE}")
+        warning = msgspec.structs.replace(faults[0], message=f"{faults[0].message}. {_WITHOUT_PHONE}")
         notes.append(at_line(line, warning, Adjustment.DROPPED_PHONES))
         return Row(line, msgspec.structs.replace(fitted, phone=None), notes=notes, consent=consent)
     if faults:
@@ -160,7 +160,7 @@ def require_identity(row: Row) -> Row:
         return row
     lost = [one for one in row.notes if one.kind == Adjustment.DROPPED_PHONES]
     if lost:
-        message = f"{lost[0].message.removesuffix(f'. {WITHOUT_PHONE}')}. {_NEEDS_IDENTITY}"
+        message = f"{lost[0].message.removesuffix(f'. {_WITHOUT_PHONE}')}. {_NEEDS_IDENTITY}"
         return at_fault(row.line, [advise(message, *lost[0].remedies, field="$.phone")])
     return at_fault(row.line, [advise(_NEEDS_IDENTITY)])
 

@@ -2,11 +2,10 @@
 
 from collections.abc import AsyncIterator, Mapping
 from functools import partial
-from itertools import islice
+from itertools import chain, islice
 
 import msgspec
 
-from tidings.kit.errors import FieldFault
 from tidings.users.addresses import FIELDS
 from tidings.users.imports.advice import at_line
 from tidings.users.imports.batches import MAX_ROWS, Report
@@ -19,7 +18,6 @@ from tidings.users.imports.reading.exports import describe_export, doubt_provide
 from tidings.users.imports.reading.json_lists import cell_of
 from tidings.users.imports.reading.names import ATTRIBUTE, CONSENT, field_of, plain
 from tidings.users.imports.reading.rows import Options, Row, at_fault
-from tidings.users.imports.reading.subjects import Subject
 from tidings.users.imports.reading.uploads import read_objects, shape_fault
 from tidings.users.imports.reading.user_fields import (
     read_user,
@@ -38,14 +36,13 @@ async def read_ndjson(file: TextFile, options: Options, report: Report) -> Async
     Raises:
         UnreadableImport: before the first row, if one of the other keys is in doubt.
     """
-    if options.others in _KEEPS_OTHERS:
-        await _check_keys(file, options.subject, report)
-    row_of = partial(_of_object, options=options)
+    watches = await _check_keys(file, options, report) if options.others in _KEEPS_OTHERS else KeyWatches()
+    row_of = partial(_of_object, options=options, watches=watches)
     async for row in read_objects(file, row_of=row_of, refuse=at_fault):
         yield row
 
 
-async def _check_keys(file: TextFile, subject: Subject, report: Report) -> None:
+async def _check_keys(file: TextFile, options: Options, report: Report) -> KeyWatches:
     """Refuse a file whose other keys are in doubt. Only the first line is compared with known exports."""
     watches = KeyWatches()
     first_line = 0
@@ -57,9 +54,9 @@ async def _check_keys(file: TextFile, subject: Subject, report: Report) -> None:
                 first_line = line
                 if doubt := doubt_provider_list(given, is_table=False):
                     refuse_file([(line, doubt)])
-                if hint := describe_export(given, subject):
+                if hint := describe_export(given, options.subject):
                     report.warnings.append(at_line(line, hint))
-            _watch_keys(line, given, watches, subject)
+            _watch_keys(line, given, watches, options)
             if given.get("external_id") and CONFIRMED not in given:
                 _refuse_unread_confirmation(line, given)
         return Row(line, None)
@@ -69,7 +66,9 @@ async def _check_keys(file: TextFile, subject: Subject, report: Report) -> None:
         count += 1
         if count > MAX_ROWS:
             break
-    refuse_file([(first_line, one) for one in islice(watches.describe_doubts(is_nested=False), MAX_DOUBTS)])
+    faults = chain(options.corrections.values.describe_unused(), watches.describe_doubts(is_nested=False))
+    refuse_file([(first_line, one) for one in islice(faults, MAX_DOUBTS)])
+    return watches
 
 
 def _refuse_unread_confirmation(line: int, given: Mapping[str, object]) -> None:
@@ -77,16 +76,19 @@ def _refuse_unread_confirmation(line: int, given: Mapping[str, object]) -> None:
         refuse_file([(line, describe_unread_key(key))])
 
 
-def _watch_keys(line: int, given: Mapping[str, object], watches: KeyWatches, subject: Subject) -> None:
+def _watch_keys(line: int, given: Mapping[str, object], watches: KeyWatches, options: Options) -> None:
     for key in given:
         if key not in watches and watches.admits(key):
             known = field_of(key)
             is_field = plain(key) in _FIELDS or (known is not None and known not in CONSENT)
             is_confirmation = "external_id" in given and may_state_confirmation(key)
+            names = () if is_field else (key,)
+            values = options.corrections.values.select(*names, has_known_words=known in CONSENT)
             watches[key] = Watch(
                 key,
-                known if known in CONSENT else None,
-                subject,
+                known if known in CONSENT else values.find_added_field(key),
+                options.subject,
+                values,
                 is_stated=is_field,
                 doubts_answers=not (is_confirmation or find_export(given)),
             )
@@ -97,7 +99,7 @@ def _watch_keys(line: int, given: Mapping[str, object], watches: KeyWatches, sub
             watch.see_reason(line, cell, ((one.consent, text) for one, text in cells if one.consent))
 
 
-def _of_object(line: int, given: object, *, options: Options) -> Row:
+def _of_object(line: int, given: object, *, options: Options, watches: KeyWatches) -> Row:
     if isinstance(given, dict) and type(given.get("external_id")) is int:
         given["external_id"] = str(given["external_id"])
     if not isinstance(given, dict):
@@ -110,9 +112,9 @@ def _of_object(line: int, given: object, *, options: Options) -> Row:
         return require_identity(row)
     others = {key: given.pop(key) for key in list(given) if plain(key) not in _FIELDS}
     choices = [
-        (str(name), "" if value is None else str(value))
+        (watch.consent, watch.translate(cell_of(value)))
         for key, value in others.items()
-        if (name := field_of(key)) in CONSENT
+        if (watch := watches.get(key)) and watch.consent
     ]
     if options.others is OtherColumns.ATTRIBUTES and isinstance(own := given.get("attributes") or {}, dict):
         given["attributes"] = {key.removeprefix(ATTRIBUTE): one for key, one in others.items()} | own
@@ -122,7 +124,5 @@ def _of_object(line: int, given: object, *, options: Options) -> Row:
         row = require_identity(row)
     except msgspec.ValidationError as error:
         row = at_fault(line, [shape_fault(error)])
-    except ValueError as error:
-        row = at_fault(line, [FieldFault(field="$", message=str(error))])
     texts = [(field_of(key) or key, one) for key, one in given.items() if isinstance(one, str)]
     return with_opt_out(row, [*texts, *choices], options) if row.faults else row

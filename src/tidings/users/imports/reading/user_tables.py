@@ -1,36 +1,35 @@
 """Reads users from the rows of a CSV file or a sheet."""
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from itertools import islice
+from itertools import chain, islice
 
 import msgspec
 
 from tidings.contracts.users import ImportFault
 from tidings.contracts.users.imports import Adjustment
-from tidings.users.imports.advice import advise, at_line
+from tidings.users.imports.advice import advise
 from tidings.users.imports.batches import Report, note
 from tidings.users.imports.lines import refuse_file
 from tidings.users.imports.reading.attribute_keys import AttributeKeys
-from tidings.users.imports.reading.cells import Grid
+from tidings.users.imports.reading.cells import Grid, ListedGrid
 from tidings.users.imports.reading.column_doubts import ColumnDoubts
 from tidings.users.imports.reading.columns import HINT, OtherColumns, find_header, require_known_column
 from tidings.users.imports.reading.confirmations import CONFIRMED
-from tidings.users.imports.reading.consent import Consent, clear_consent_in, consent_in
+from tidings.users.imports.reading.consent import Consent, consent_in
 from tidings.users.imports.reading.doubts import MAX_DOUBTS
 from tidings.users.imports.reading.empty_cells import DetailColumns
 from tidings.users.imports.reading.exports import find_export
-from tidings.users.imports.reading.headers import read_header
+from tidings.users.imports.reading.headers import add_marks, add_values, read_header
 from tidings.users.imports.reading.misfits import check_rows
-from tidings.users.imports.reading.names import ATTRIBUTE, TEXTS, ColumnPart, is_consent
+from tidings.users.imports.reading.names import ATTRIBUTE, ColumnPart, is_consent
 from tidings.users.imports.reading.phones import ImportedPhones
 from tidings.users.imports.reading.rows import Options, Row, at_fault
 from tidings.users.imports.reading.surveys import Table
 from tidings.users.imports.reading.uploads import read_table
 from tidings.users.imports.reading.user_fields import (
-    WITHOUT_PHONE,
     find_id_faults,
     read_user,
     require_identity,
@@ -63,14 +62,19 @@ async def read_users(grid: Grid, options: Options, report: Report) -> AsyncItera
     options = replace(options, others=others)
     subject = options.subject
     header = read_header(header, others, options.corrections, subject)
+    if isinstance(grid, ListedGrid):
+        header = add_marks(header, grid.marks)
+    header = add_values(header, options.corrections.values, others)
     keys = AttributeKeys(header, subject, options.corrections)
 
-    doubts = ColumnDoubts(header, subject, keys, others)
+    doubts = ColumnDoubts(header, subject, keys, others, reviews=options.reviews_columns)
     await check_rows(grid, header, doubts.see)
     doubts.settle_statuses()
-    refuse_file([(header.line, fault) for fault in islice(doubts.list_faults(), MAX_DOUBTS)])
+    faults = chain(options.corrections.values.describe_unused(), doubts.list_faults())
+    refuse_file([(header.line, fault) for fault in islice(faults, MAX_DOUBTS)])
 
-    table = Table(header, report, options.date_order, options.decimal_mark, subject.category)
+    left_out = doubts.count_left_out()
+    table = Table(header, report, options.date_order, options.decimal_mark, subject.category, left_out)
     row_of = partial(_of_cells, options=options, table=table, keys=keys, columns=DetailColumns(header))
 
     def rescue(row: Row, cells: list[tuple[str, str]]) -> Row:
@@ -97,18 +101,12 @@ def _of_cells(
         message = f"{given['name']!r} is stored as a name. If it means no value, empty those cells"
         table.warn(advise(message, field="$.name"))
     consent = _NO_CHOICES
-    unclear = ""
     try:
-        consent, unclear = _consent_of(choices, options, has_phone="phone" in given)
-    except ValueError as error:
+        if choices:
+            consent = consent_in(choices, has_phone="phone" in given, category=options.subject.category)
+    except ValueError as error:  # only in a row that the check of the file took for a total or a header
         faults.append(advise(str(error)))
     notes = shorten(line, given)
-    if unclear:
-        drops_phone = given.pop("phone", "")
-        effect = WITHOUT_PHONE if drops_phone else "The line is accepted without this cell"
-        kind = Adjustment.DROPPED_PHONES if drops_phone else Adjustment.DROPPED_CELLS
-        warning = advise(f"{unclear}. {effect}", field="$.phone")
-        notes.append(at_line(line, warning, kind))
     if faults:
         return at_fault(line, faults)
     if keeps_others:
@@ -151,24 +149,3 @@ def _drop_unknown_details(line: int, given: dict[str, str], phones: ImportedPhon
         message = f"{given.pop(name)!r} is not a known {noun}. The line is accepted without it"
         notes.append(note(Adjustment.DROPPED_CELLS, line, message, f"$.{name}"))
     return notes
-
-
-def _consent_of(
-    choices: Sequence[tuple[str, str]], options: Options, *, has_phone: bool
-) -> tuple[Consent, str]:
-    """The choices in a line, and the problem with those about text messages; empty if there is none.
-
-    Raises:
-        ValueError: another choice is unclear, or the caller does not expect unknown columns.
-    """
-    if not choices:
-        return _NO_CHOICES, ""
-    category = options.subject.category
-    try:
-        return consent_in(choices, has_phone=has_phone, category=category), ""
-    except ValueError as error:
-        if options.others is OtherColumns.REFUSE:
-            raise
-        about_emails = [one for one in choices if not one[0].startswith(TEXTS)]
-        emails = consent_in(about_emails, has_phone=False, category=category)
-        return emails | clear_consent_in(choices, has_phone=False, category=category), str(error)

@@ -22,13 +22,17 @@ from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 from tidings.users.imports.advice import advise
 from tidings.users.imports.batches import Report, note
 from tidings.users.imports.lines import MAX_BYTES, UNCALCULATED, TooLargeImport, UnreadableImport
-from tidings.users.imports.reading.cells import Cells, ListedGrid, is_contact
+from tidings.users.imports.reading.cells import Cells, ListedGrid, Marks, is_contact
 from tidings.users.imports.reading.sheets import Sheet
+from tidings.users.imports.reading.values import MAX_VALUE
 
 MAX_PACKED = 16 * 1024 * 1024
 MAX_UNPACKED = 128 * 1024 * 1024
 LIMITS = ProcessLimits(seconds=8, memory=WORKBOOK_BYTES, expendable=True)
 """The gateway waits ten seconds for the columns of a sheet."""
+
+COLOURS = "Colours of the rows"
+NOTES = "Notes on the cells"
 
 _ROWS = msgspec.json.Decoder(Cells)
 _EXACT = 10**15
@@ -92,7 +96,9 @@ class Workbooks:
         self._turns = turns
 
     @asynccontextmanager
-    async def open(self, file: IO[bytes], sheet: str | None, report: Report) -> AsyncIterator[ListedGrid]:
+    async def open(
+        self, file: IO[bytes], sheet: str | None, report: Report, *, with_marks: bool
+    ) -> AsyncIterator[ListedGrid]:
         """The rows of a sheet, which count against the memory for large bodies during the block.
 
         Raises:
@@ -106,15 +112,17 @@ class Workbooks:
         try:
             if size > WORKBOOK_BYTES // 2:
                 return_free_memory()  # the reader is another process, and cannot use the holes of this one
-            rows = await self._read(file.read(), sheet, report)
+            rows, marks = await self._read(file.read(), sheet, report, with_marks=with_marks)
             self._turns.lower(file, len(rows))
-            yield ListedGrid(lambda: map(_ROWS.decode, BytesIO(rows)))
+            yield ListedGrid(lambda: map(_ROWS.decode, BytesIO(rows)), marks)
         finally:
             self._turns.release(file)
 
-    async def _read(self, content: bytes, sheet: str | None, report: Report) -> bytes:
+    async def _read(
+        self, content: bytes, sheet: str | None, report: Report, *, with_marks: bool
+    ) -> tuple[bytes, Marks]:
         try:
-            rows, notes = await self._pool.run(read_sheet, content, sheet)
+            rows, notes, marks = await self._pool.run(read_sheet, content, sheet, with_marks=with_marks)
         except LimitExceeded as error:
             raise TooLargeImport(1, _TOO_MANY_CELLS) from error
         except _TooLarge as error:
@@ -127,7 +135,7 @@ class Workbooks:
             raise UnreadableImport(1, str(error)) from error
         for warning, count in notes:
             report.adjust(warning, count)
-        return rows
+        return rows, marks
 
 
 @asynccontextmanager
@@ -136,8 +144,10 @@ async def open_workbooks() -> AsyncIterator[Workbooks]:
         yield Workbooks(pool, turns)
 
 
-def read_sheet(content: bytes, sheet: str | None) -> tuple[bytes, list[tuple[ImportFault, int]]]:
-    """The rows of a sheet, and its adjustments with their counts.
+def read_sheet(
+    content: bytes, sheet: str | None, *, with_marks: bool = False
+) -> tuple[bytes, list[tuple[ImportFault, int]], Marks]:
+    """The rows of a sheet, its adjustments with their counts, and its marks if they are wanted.
 
     Each row is a line of JSON, because receiving millions of separate cells would block the service.
     """
@@ -154,8 +164,9 @@ def read_sheet(content: bytes, sheet: str | None) -> tuple[bytes, list[tuple[Imp
             _refuse_hidden(rows, source.hidden_rows())
             _refuse_struck(rows, source.struck_cells())
             adjustments = list(_find_adjustments(source, rows))
+            marks = _find_marks(source, rows) if with_marks else {}
             del source  # the XML is larger than the result
-            return _encode_rows(rows), adjustments
+            return _encode_rows(rows), adjustments, marks
     except (CalamineError, *_OF_DAMAGE) as error:
         if "limit exceeded" in str(error):
             raise _TooLarge(_TOO_MANY_CELLS) from error
@@ -197,6 +208,22 @@ def _find_adjustments(source: Sheet, rows: list[list[object]]) -> Iterator[tuple
             "format their column as text, and enter them again"
         )
         yield note(Adjustment.SHORTENED_CELLS, rounded[0], message), len(rounded)
+
+
+def _find_marks(source: Sheet, rows: list[list[object]]) -> Marks:
+    """The colours and notes of the rows with an address. A colour is named after its first such row."""
+
+    def has_contact(number: int) -> bool:
+        return 0 < number <= len(rows) and any(is_contact(str(cell).strip()) for cell in rows[number - 1])
+
+    names: dict[frozenset[str], str] = {}
+    colours = {
+        number: names.setdefault(own, f"coloured like line {number}")
+        for number, own in source.coloured_rows().items()
+        if has_contact(number)
+    }
+    notes = {number: text[:MAX_VALUE] for number, text in source.notes().items() if has_contact(number)}
+    return {name: texts for name, texts in ((COLOURS, colours), (NOTES, notes)) if texts}
 
 
 def _is_rounded(cell: object) -> bool:

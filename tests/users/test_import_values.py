@@ -1,0 +1,276 @@
+"""An import takes no unknown value for consent, and the caller says what such a value means."""
+
+import csv
+import json
+from collections import Counter
+from io import BytesIO, StringIO
+from uuid import uuid4
+
+import pytest
+from hypothesis import HealthCheck, given, settings
+from hypothesis import strategies as st
+from xlsxwriter import Workbook
+
+from tidings.users.imports.lines import XLSX
+from tidings.users.imports.responses import NDJSON
+from users.test_import_consent import ALL, MARKETING, fresh_address, imported, refusal, refused, stored
+
+pytestmark = pytest.mark.expensive
+
+REVIEW = {"other_columns": "ignore", "review_columns": True}
+LISTMONK = ["uuid", "email", "name", "attributes", "status"]
+
+
+def as_csv(rows):
+    table = StringIO()
+    csv.writer(table).writerows(rows)
+    return table.getvalue()
+
+
+def table_of(column, cells):
+    """A table with a new address for each cell, and those addresses."""
+    addresses = [fresh_address() for _ in cells]
+    return as_csv([("email", column), *zip(addresses, cells, strict=True)]), addresses
+
+
+async def add_newsletter(users):
+    """The parameters of an import into a new list with its own category."""
+    name = f"l-{uuid4().hex}"
+    await imported(users, "email", audience=name, category=name)
+    return {"audience": name, "category": name}
+
+
+async def test_error_counts_each_unknown_value(users):
+    """Spellings of one value count together, and dates are one value. Known words are not named."""
+    cells = [
+        "Subscribed",
+        "Cancelled by user",
+        "gekündigt",
+        "cancelled  by USER",
+        "2026-03-04",
+        "4.3.2026",
+        "",
+    ]
+    content, addresses = table_of("Status", cells)
+    (fault,) = await refusal(users, content)
+    assert (fault["code"], fault["values"]) == (
+        "doubtful_column",
+        {"Cancelled by user": 2, "(date)": 2, "gekündigt": 1},
+    )
+    assert "'Cancelled by user' (2 lines), '(date)' (2 lines), 'gekündigt' (1 line)" in fault["message"]
+    assert all(one["text"] in fault["message"] for one in fault["remedies"])
+    assert await stored(users, addresses[0]) is None
+
+    values = ["status:CANCELLED BY USER=unsubscribed", "#2:(date)=subscribed"]
+    (fault,) = await refusal(users, content, value=values)
+    assert fault["values"] == {"gekündigt": 1}
+    await imported(users, content, value=[*values, "Status:gekündigt=non-subscribed"])
+    assert [await refused(users, one) for one in addresses] == [[], ALL, MARKETING, ALL, [], [], []]
+    assert (await stored(users, addresses[2]))["attributes"] == {"status": "gekündigt"}
+
+
+async def test_very_many_unknown_values(users):
+    """The error names fifty and counts the rest, and one meaning can cover all."""
+    content, addresses = table_of("Status", [f"reason {number}" for number in range(300)] + ["active"])
+    (fault,) = await refusal(users, content)
+    assert (len(fault["values"]), fault["values"]["(other)"]) == (51, 250)
+    assert (await imported(users, content, value="Status:(other)=unsubscribed"))["opted_out"] == 300
+    assert await refused(users, addresses[-1]) == []
+
+
+@pytest.mark.parametrize(
+    ("column", "cell", "expected"),
+    [
+        ("Newsletter", "No thanks", MARKETING),
+        ("Unsubscribed", "by phone", ALL),
+        ("Unsubscribed", "#N/A", ALL),
+        ("Subscription status", "canceled", ALL),
+        ("Opt out", "a: b=c, d", ALL),
+        ("Opt out", "Straße " * 30, ALL),
+    ],
+    ids=lambda value: str(value)[:20],
+)
+async def test_remedies_of_an_unknown_value(users, column, cell, expected):
+    """One remedy opts the user out as a plain no in that column does, and the other does not."""
+    for place, effect in enumerate([expected, []]):
+        content, (address,) = table_of(column, [cell])
+        (fault,) = await refusal(users, content)
+        remedy = [one["value"] for one in fault["remedies"] if one["parameter"] == "value"][place]
+        assert (await imported(users, content, value=remedy))["created"] == 1
+        assert await refused(users, address) == effect
+
+
+@pytest.mark.parametrize("form", ["keys", "keys in a column"])
+@pytest.mark.parametrize("key", ["unsubscribed", "membership"])
+async def test_values_of_keys(users, form, key):
+    """The keys of NDJSON and of listmonk's attributes follow the same rule as columns."""
+    cells = {fresh_address(): "left", fresh_address(): "stays"}
+    if form == "keys":
+        content = "\n".join(json.dumps({"email": one, key: cell}) for one, cell in cells.items())
+        query, name = {"kind": NDJSON, "other_columns": "ignore"}, key
+    else:
+        rows = [["", one, "", json.dumps({key: cell}), "enabled"] for one, cell in cells.items()]
+        content, query, name = as_csv([LISTMONK, *rows]), {}, f"attributes.{key}"
+    (fault,) = await refusal(users, content, value=f"{name}:left=unsubscribed", **query)
+    assert fault["values"] == {"stays": 1}
+    await imported(users, content, value=[f"{name}:left=unsubscribed", f"{name}:stays=subscribed"], **query)
+    assert [await refused(users, one) for one in cells] == [ALL, []]
+
+
+@pytest.mark.parametrize(("others", "attributes"), [(None, {}), ("attributes", {"plan": "Ended"})])
+async def test_value_in_an_unknown_column(users, others, attributes):
+    """Only the caller's meanings count in it, even for a word that Tidings knows."""
+    content, addresses = table_of("Plan", ["Ended", "cancelled", ""])
+    query = {"other_columns": others} if others else {}
+    (fault,) = await refusal(users, content, value="Plan:Ended=unsubscribed", **query)
+    assert fault["values"] == {"cancelled": 1}
+    await imported(users, content, value=["Plan:Ended=unsubscribed", "Plan:(other)=subscribed"], **query)
+    assert [await refused(users, one) for one in addresses] == [ALL, [], []]
+    assert (await stored(users, addresses[0]))["attributes"] == attributes
+
+
+@pytest.mark.parametrize(
+    ("query", "words"),
+    [
+        ({"value": "Plna:Ended=unsubscribed"}, "names no column"),
+        ({"value": "email:Ended=unsubscribed"}, "names no column"),
+        ({"value": "Plan:Ended=no"}, "does not say what a value means"),
+        ({"value": "Ended=unsubscribed"}, "does not say what a value means"),
+        ({"value": "Plan:Ended=subscribed", "means": "unsubscribes"}, "Leave this out"),
+    ],
+)
+async def test_mistaken_value_is_refused(users, query, words):
+    """A meaning that cannot apply is not dropped."""
+    (fault,) = await refusal(users, table_of("Plan", ["Ended"])[0], other_columns="ignore", **query)
+    assert words in fault["message"]
+
+
+async def test_custom_status_of_a_known_export(users):
+    """The product's own columns state the consent, so only words that may be a refusal need a meaning."""
+    content = f"Email Address,LEID,EUID,Status\n{fresh_address()},1,a,Gold"
+    assert (await imported(users, content))["created"] == 1
+    (fault,) = await refusal(users, f"{content}\n{fresh_address()},2,b,Cancelled by user")
+    assert fault["values"] == {"Cancelled by user": 1}
+
+
+@pytest.mark.parametrize(
+    ("counts", "is_doubted"),
+    [
+        ({"yes": 19, "no": 19, "ask Sue": 1, "tbc": 1}, True),
+        ({"no": 30, "ask Sue": 1, "tbc": 1, "": 60}, True),
+        ({"Y": 10, "N": 10, "tbc": 60}, True),
+        ({**{f"note {number}": 1 for number in range(150)}, "0": 100, "1": 100}, True),
+        ({"Gold": 60, "yes": 1, "no": 1}, False),
+        ({"F": 70, "M": 30}, False),
+        ({"NO": 90, "SE": 5, "DK": 5}, False),
+        ({"0": 60, "1": 30, "2": 5, "7": 1, "12": 1}, False),
+    ],
+    ids=lambda value: str(value)[:40],
+)
+async def test_answers_are_counted_by_rows(users, counts, is_doubted):
+    """Stray notes hide no column of yes and no, and codes or counts do not make one."""
+    content, _ = table_of("Weekly digest", list(Counter(counts).elements()))
+    send = refusal if is_doubted else imported
+    assert await send(users, content, other_columns="ignore", dry_run=True)
+
+
+@pytest.mark.parametrize(
+    ("cells", "values"),
+    [
+        (["Active"] * 30 + ["Cancelled"] * 5, {"Active": 30, "Cancelled": 5}),
+        ([""] * 9 + [f"2026-03-{day}" for day in range(10, 30)], {"(date)": 20, "(empty)": 9}),
+        (["", "", "hat gekündigt"], {"(empty)": 2, "hat gekündigt": 1}),
+        (["met at a fair", "met at a fair", "do not email"], {"do not email": 1, "met at a fair": 2}),
+        ([f"Firm {number}" for number in range(40)], None),
+        ([f"2026-03-{day}" for day in range(10, 30)], None),
+        (["Gold"] * 3, None),
+    ],
+    ids=["few", "dates", "half filled", "suspect first", "all different", "only dates", "all equal"],
+)
+async def test_review_of_columns_that_sort_people(users, cells, values):
+    """Such a column refuses the file until its values have meanings. Each ignored column is counted."""
+    content, _ = table_of("Membership", cells)
+    query = {**REVIEW, "dry_run": True, "max_rows": 2}
+    if values:
+        (fault,) = await refusal(users, content, **query)
+        assert list(fault["values"].items()) == list(values.items())
+        query["value"] = "Membership:(other)=subscribed"
+    _, column = (await imported(users, content, **query))["columns"]
+    assert (column["consent"], sum(column["values"].values())) == (None, len(cells))
+
+
+async def test_columns_with_one_name_are_explained_separately(users):
+    """The remedies name each by its number."""
+    content = f"email,Notes,Notes\n{fresh_address()},gone,\n{fresh_address()},,gone"
+    faults = await refusal(users, content, **REVIEW)
+    assert [one["remedies"][0]["value"] for one in faults] == [
+        "#2:gone=unsubscribed",
+        "#3:(empty)=unsubscribed",
+    ]
+
+
+async def test_review_of_colours_and_notes(users):
+    """Rows that only a colour or a note sets apart can be opted out. Links and the header do not count."""
+    addresses = [fresh_address() for _ in range(6)]
+    content = BytesIO()
+    with Workbook(content, {"in_memory": True}) as workbook:
+        sheet = workbook.add_worksheet()
+        red = workbook.add_format({"bg_color": "#FFC7CE"})
+        sheet.write_row("A1", ["email", "name"], workbook.add_format({"bg_color": "#DDDDDD"}))
+        sheet.write_column("A2", addresses)
+        sheet.write("B2", "Ada", red)
+        sheet.write("A3", addresses[1], red)
+        sheet.write("B4", "Cy", workbook.add_format({"font_color": "#00AA00"}))
+        sheet.write_url("A5", f"mailto:{addresses[3]}", string=addresses[3])
+        sheet.write_comment("B6", "Asked us\nto stop")
+    query = {"kind": XLSX, "review_columns": True, "other_columns": "attributes"}
+    colours, notes = await refusal(users, content.getvalue(), **query)
+    assert colours["values"] == {"(empty)": 3, "coloured like line 2": 2, "coloured like line 4": 1}
+    assert notes["values"] == {"(empty)": 5, "Asked us to stop": 1}
+    values = [
+        "Colours of the rows:coloured like line 2=unsubscribed",
+        "Colours of the rows:(other)=subscribed",
+        "Notes on the cells:Asked us to stop=unsubscribed",
+    ]
+    await imported(users, content.getvalue(), value=values, **query)
+    assert [await refused(users, one) for one in addresses] == [ALL, ALL, [], [], ALL, []]
+    assert (await stored(users, addresses[0]))["attributes"] == {}
+
+
+# No word of ours has the letters `qj`.
+MADE_UP = st.builds("{}qj{}".format, *[st.text("abnoßİя字 ,:=\"'\t#-1", max_size=8)] * 2).map(str.strip)
+HEADINGS = st.builds("Qj{}".format, st.text("abzя字 :=1", max_size=8)).map(str.strip)
+CONSENT = ["subscribed", "unsubscribed", "blocklisted", "marketing opt out", "status", "subscription status"]
+
+
+@settings(max_examples=25, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])
+@given(
+    heading=HEADINGS,
+    meaning=st.none() | st.sampled_from(CONSENT),
+    cells=st.lists(MADE_UP | st.just("subscribed"), max_size=5),
+    last=MADE_UP,
+    others=st.sampled_from(["refuse", "ignore", "attributes"]),
+    are_subscribers=st.booleans(),
+)
+async def test_unknown_value_is_never_consent(
+    users, *, heading, meaning, cells, last, others, are_subscribers
+):
+    """The file stores nothing. Once the values in its error mean no, none of those people gets the list."""
+    cells = ["subscribed", *cells, last]
+    content, addresses = table_of(heading, cells)
+    newsletter = await add_newsletter(users)
+    if are_subscribers:
+        await imported(users, "\n".join(["email", *addresses]), **newsletter)
+    # The console reviews a column that it is not told about.
+    query = {**newsletter, "other_columns": others} | ({"column": f"#2={meaning}"} if meaning else REVIEW)
+
+    (fault,) = await refusal(users, content, **query)
+    unknown = {value: count for value, count in fault["values"].items() if value != "subscribed"}
+    assert sum(unknown.values()) == len(cells) - cells.count("subscribed")
+    assert {await stored(users, one) is not None for one in addresses} == {are_subscribers}
+
+    values = [f"{heading}:{value}=unsubscribed" for value in unknown]
+    result = await imported(users, content, value=[*values, "#2:(other)=subscribed"], **query)
+    assert result["failed"] == 0
+    for address, cell in zip(addresses, cells, strict=True):
+        assert (await refused(users, address) in (ALL, [newsletter["category"]])) is (cell != "subscribed")
