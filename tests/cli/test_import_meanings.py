@@ -74,4 +74,5 @@ async def test_new_list_without_a_category(stack: Stack, tmp_path: Path) -> None
     assert f"The new list {name} has no category" in await run()
     assert "has no category" not in await run()
     assert f"has the category {name}" in await run("--category", name)
-    (await stack.http.delete(f"{stack.gateway}/v1/categories/{name}")).raise_for_status()
+    for kind in ("audiences", "categories"):
+        (await stack.http.delete(f"{stack.gateway}/v1/{kind}/{name}")).raise_for_status()

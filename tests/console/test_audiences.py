@@ -216,6 +216,34 @@ async def test_newsletter_is_deleted_and_added_again(page, check):
     await expect(page.get_by_label("Category")).to_have_value(name)
 
 
+async def test_categories_that_lists_need_are_not_deleted(page, check):
+    """The refusal names the list of a newsletter, and says why marketing stays."""
+    name = f"tea-{uuid4().hex[:8]}"
+    await add_list(page, name)
+    await page.get_by_text("Saved.").wait_for()
+    for category, words in ((name, f": {name} ({name})"), ("marketing", "the default for broadcasts")):
+        await page.goto(f"/categories/{category}")
+        await page.get_by_text("Delete category…").click()
+        await page.get_by_role("button", name="Delete").click()
+        await expect(page.get_by_role("alert")).to_contain_text(words)
+        await check()
+
+
+async def test_readers_see_the_new_name_of_a_newsletter(page, stack):
+    """If its category was given another name, the form shows that name."""
+    name = f"cake-{uuid4().hex[:8]}"
+    category = f"{stack.gateway}/v1/categories/{name}"
+    await add_list(page, name)
+    await page.get_by_text("Readers see this name").wait_for()
+    await page.get_by_label("Name").fill("Baking")
+    await page.get_by_role("button", name="Save").click()
+    await page.get_by_role("heading", name="Baking").wait_for()
+    assert (await stack.http.get(category)).json()["name"] == "Baking"
+    (await stack.http.put(category, json={"name": "Our cakes"})).raise_for_status()
+    await page.reload()
+    await page.get_by_text("Readers see the name of its category: Our cakes").wait_for()
+
+
 async def test_new_newsletter_keeps_earlier_opt_outs(page, stack):
     """An address that has left marketing does not get a new list, although that has another category."""
     tag = uuid4().hex[:8]

@@ -389,6 +389,7 @@ async def test_new_list_gets_its_own_category(page, stack):
     await page.get_by_role("heading", name="Import finished").wait_for()
     assert (await stack.http.get(category)).json()["name"] == tag.upper()
     assert await opt_outs_at(stack, f"{tag}@example.com") == [tag]
+    await stack.http.delete(f"{stack.gateway}/v1/audiences/{tag}")
     await stack.http.delete(category)
 
 

@@ -316,3 +316,62 @@ async def test_killed_service_loses_no_opt_out(
         async with service_process("users", settings):
             (await put(http, news, news, headers)).raise_for_status()
     assert await count_opted_out(users, news, news) == members * 3 // 10
+
+
+async def test_category_of_a_list_is_not_deleted(users, news):
+    """The error names the list. Once the list has another category, its former one can be deleted."""
+    (await put(users, news, news)).raise_for_status()
+    refused = await users.delete(f"/categories/{news}")
+    assert (refused.status_code, refused.json()["code"]) == (409, "category_in_use")
+    assert f"News ({news})" in refused.json()["detail"]
+    (await put(users, news, "marketing")).raise_for_status()
+    assert (await users.delete(f"/categories/{news}")).status_code == 204
+
+
+async def test_marketing_is_not_deleted(users):
+    """Broadcasts without a category need it. The error also names its first ten lists."""
+    lists = [f"0-{place:02}" for place in range(11)]
+    responses = [await users.delete("/categories/marketing")]
+    for one in lists:
+        (await put(users, one, "marketing")).raise_for_status()
+    responses.append(await users.delete("/categories/marketing"))
+    for one in lists:
+        await users.delete(f"/audiences/{one}")
+    assert [(one.status_code, one.json()["code"]) for one in responses] == [(409, "built_in_category")] * 2
+    assert "News (0-08), News (0-09), and " in responses[1].json()["detail"]
+
+
+async def name_after_renaming(users, audience, category, headers=None):
+    """Rename a list; returns the name that a category has then."""
+    (await users.put(f"/audiences/{audience}", json={"name": "Recipes"}, headers=headers)).raise_for_status()
+    return (await users.get(f"/categories/{category}")).json()["name"]
+
+
+async def test_renaming_a_list_renames_its_own_category(users, news):
+    """The category keeps its other fields, and the audit log has the change."""
+    await put(users, news, news)
+    before = (await users.put(f"/categories/{news}", json={"description": "Weekly"})).json()
+    await name_after_renaming(users, news, news)
+    assert (await users.get(f"/categories/{news}")).json() == before | {"name": "Recipes"}
+    log = (await users.get("/audit-log", params={"subject": news, "action": "category.replaced"})).json()
+    assert log["entries"][0]["detail"]["name"] == "Recipes"
+
+
+async def test_renaming_a_list_spares_a_name_that_was_chosen_for_readers(users, news):
+    """The name of the list may then be an internal one."""
+    await put(users, news, news)
+    await users.put(f"/categories/{news}", json={"name": "Our letter"})
+    assert await name_after_renaming(users, news, news) == "Our letter"
+
+
+async def test_renaming_a_list_spares_its_former_category(users, news):
+    """The category still has the list's id and name."""
+    await put(users, news, news)
+    await put(users, news, "marketing")
+    assert await name_after_renaming(users, news, news) == "News"
+
+
+async def test_limited_key_renames_a_list_without_a_shared_category(users, news):
+    """It cannot change a category that all senders share."""
+    await put(users, news, news)
+    assert await name_after_renaming(users, news, news, headers_of(senders=["shop"])) == "News"

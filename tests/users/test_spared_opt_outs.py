@@ -208,6 +208,7 @@ async def test_new_category_of_a_list_spares_other_users(users, add_user, add_ca
     assert await changed_since(connection, before, ids) == copied
     later = (await users.get(f"/users/{await add_user(email=address)}")).json()
     assert [one["category"] for one in later["opt_outs"]] == ["general"]
+    await users.delete(f"/audiences/{news}")
     await users.delete(f"/categories/{new}")
 
 
@@ -232,6 +233,7 @@ async def test_own_category_only_ends_the_new_opt_outs_of_subscribers(users, add
         {*narrowed, by_sms, by_email},
         {*narrowed, by_sms, by_email},
     ]
+    await users.delete(f"/audiences/{news}")
     await users.delete(f"/categories/{news}")
 
 
@@ -250,6 +252,7 @@ async def test_only_a_lasting_opt_out_follows_a_left_list(users, add_user, conne
     assert await opt_outs_of(connection, bob) == {("email", "marketing", None), ("email", news, None)}
     found = await connection.fetch("select user_id::text from left_lists where category = $1", news)
     assert {row["user_id"] for row in found} == {bob, cy}
+    await users.delete(f"/audiences/{news}")
     await users.delete(f"/categories/{news}")
 
 

@@ -92,7 +92,7 @@ async def save_category(category_id: FromPath[str], context: SignedIn) -> Respon
 
 @routes.post("/categories/{category_id:str}/delete")
 async def delete_category(category_id: FromPath[str], context: SignedIn) -> Response[Any]:
-    """Delete a category, unless it is built in, or an API key or scheduled work needs it."""
+    """Delete a category, unless it is built in, or an audience, an API key or scheduled work needs it."""
     deleted = await submit(context.tidings.categories.delete(category_id), only={HTTPStatus.CONFLICT})
     if isinstance(deleted, Rejection):
         category = await context.tidings.categories.read(category_id)

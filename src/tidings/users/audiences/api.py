@@ -104,8 +104,9 @@ async def put_audience(
     /audiences/{audience_id}/members`, or with an import.
 
     For a newsletter, send the list's own id as `category`. If that category is missing, it is created with
-    the list's name, and is off for SMS until a user subscribes by SMS. If a list's category changes, users
-    who have left the list stay unsubscribed.
+    the list's name, and is off for SMS until a user subscribes by SMS. Renaming the list renames that
+    category too, unless you have given it another name. If a list's category changes, users who have left the
+    list stay unsubscribed.
     """
     refuse([*id_faults(audience_id, field="$.audience_id"), *unstorable(data)])
     audience, is_new = await audience_store.put(audience_id, data, request.user)

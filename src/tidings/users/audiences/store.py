@@ -131,6 +131,7 @@ class AudienceStore(SqlStore):
             if node is not None:
                 check_references(audience_id, node, known)
                 await _check_broadcasts(connection, node)
+            earlier = await connection.fetchrow(_READ, audience_id)
             await connection.execute(_PUT, audience_id, new.name, new.filter)
             action = "audience.created" if is_new else "audience.replaced"
             # Only the fields, because the values in a filter may be about people.
@@ -142,6 +143,8 @@ class AudienceStore(SqlStore):
                     connection, audience_id, new.category, caller
                 ):
                     detail["opt_outs"] = opt_outs
+            if earlier and earlier["name"] != new.name:
+                await self._category_changer.pass_on_name(connection, audience_id, earlier["name"], caller)
             await record(connection, caller.owner, action, audience_id, detail)
             (row,) = await connection.fetch(_READ, audience_id)
         return _to_audience(row), is_new

@@ -101,9 +101,9 @@ async def read_category(category_id: FromPath[str], category_store: Store) -> Ca
 async def remove_category(
     category_id: FromPath[str], category_store: Store, request: AuthenticatedRequest
 ) -> None:
-    """Deletes a category, unless an API key or scheduled work needs it. Deleting it twice is not an error.
+    """Deletes a category, unless it is built in, or an audience, an API key or scheduled work needs it.
 
-    Users' choices are kept, and apply again if you add the category again.
+    Users' choices are kept, and apply again if you add the category again. Deleting it twice is not an error.
     """
     if not is_slug(category_id):
         raise CATEGORY.missing(category_id)

@@ -1,10 +1,12 @@
 """SQL for categories."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 
 import asyncpg
 import msgspec
 
+from tidings.contracts.broadcasts import USUAL_CATEGORY
 from tidings.contracts.codes import Channel
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.contracts.users import Category, NewCategory
@@ -23,6 +25,7 @@ MAX_CATEGORIES = 200
 """A limit, because every look-up of contacts returns all categories, without their translations."""
 PUT_SECONDS = 60.0
 """A new category can need an opt-out for each of many recipients."""
+MAX_NAMED_AUDIENCES = 10
 
 _OWN_COLUMNS = frozenset({Channel.EMAIL, Channel.PUSH})
 """The defaults for other channels are together in the column `channels`."""
@@ -48,7 +51,9 @@ _PUT = NamedStatement("""
         translations = excluded.translations, sender = excluded.sender, digest = excluded.digest
 """)
 _SENDER_EXISTS = "select exists (select from senders where id = $1)"
-_REMOVE = "delete from categories where id = $1 returning true"
+_HOLD_AUDIENCES = "lock table audiences in share mode"
+_AUDIENCES_WITH = "select id, name from audiences where category = $1 order by id"
+_REMOVE = "delete from categories where id = $1"
 
 
 class CategoryStore(SqlStore):
@@ -100,6 +105,16 @@ class CategoryStore(SqlStore):
         category, _ = await self._put_locked(connection, category_id, new, caller)
         return category
 
+    async def rename(
+        self, connection: Connection, category_id: str, caller: Principal, *, old_name: str, new_name: str
+    ) -> None:
+        """Rename a category in the caller's transaction, if it has the old name and the caller may."""
+        await connection.execute(_ONE_WRITER)
+        stored = await _read_category(connection, category_id)
+        if stored and stored.name == old_name:
+            with suppress(Forbidden):
+                await self._put_locked(connection, category_id, NewCategory(name=new_name), caller)
+
     async def _put_locked(
         self, connection: Connection, category_id: str, new: NewCategory, caller: Principal
     ) -> tuple[Category, bool]:
@@ -128,16 +143,21 @@ class CategoryStore(SqlStore):
         """Delete a category, if it exists. The choices that users made for it are kept.
 
         Raises:
-            Conflict: the category is built in.
+            Conflict: `built_in_category`, or `category_in_use` by audiences, which the error names.
             Forbidden: `sender_not_allowed`.
         """
         if category_id in BUILT_IN:
             raise _built_in(category_id)
         async with self._database.transaction() as connection:
+            await connection.execute(_HOLD_AUDIENCES)  # first, as in a change of an audience
             await connection.execute(_ONE_WRITER)
-            _check_caller(caller, await _read_category(connection, category_id), None)
-            if await connection.fetchval(_REMOVE, category_id):
-                await record(connection, caller.owner, "category.deleted", category_id)
+            stored = await _read_category(connection, category_id)
+            if stored is None:
+                return
+            _check_caller(caller, stored, None)
+            _check_unused(category_id, await connection.fetch(_AUDIENCES_WITH, category_id))
+            await connection.execute(_REMOVE, category_id)
+            await record(connection, caller.owner, "category.deleted", category_id)
 
 
 async def categories_by_id(connection: Connection) -> dict[str, Category]:
@@ -160,6 +180,26 @@ def _check_caller(caller: Principal, stored: Category | None, new: Category | No
     for sender in (one.sender for one in (stored, new) if one and one.sender):
         if refusal := choose_sender(sender, None, caller.senders).refusal:
             raise Forbidden(refusal, code="sender_not_allowed")
+
+
+def _check_unused(category_id: str, audiences: Sequence[asyncpg.Record]) -> None:
+    """Reject the deletion of a category that new broadcasts would need."""
+    names = ", ".join(f"{one['name']} ({one['id']})" for one in audiences[:MAX_NAMED_AUDIENCES])
+    if len(audiences) > MAX_NAMED_AUDIENCES:
+        names += f", and {len(audiences) - MAX_NAMED_AUDIENCES} more"
+    if category_id == USUAL_CATEGORY:
+        also = f", and for these audiences: {names}" if names else ""
+        message = (
+            f"The category {category_id} is built in. It is the default for broadcasts{also}. "
+            "You can rename it, but not delete it"
+        )
+        raise Conflict(message, code="built_in_category")
+    if names:
+        message = (
+            f"These audiences have the category {category_id}: {names}. "
+            "First delete them, or give them another category"
+        )
+        raise Conflict(message, code="category_in_use")
 
 
 async def _check_sender(connection: Connection, sender: str | None) -> None:
