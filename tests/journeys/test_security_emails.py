@@ -1,4 +1,4 @@
-"""A bounce or a complaint about a newsletter does not lock a user out."""
+"""A bounce or a complaint does not lock a user out."""
 
 import asyncio
 import secrets
@@ -65,52 +65,49 @@ async def entry_of(world, address):
     return entry
 
 
-async def complain_about_newsletter(world, address):
-    """Post Postmark's complaint about a new newsletter. The address selects other simulated events."""
-    event = {
-        "RecordType": "SpamComplaint",
-        "MessageID": secrets.token_hex(8),
-        "Email": address,
-        "Metadata": {"notification_id": await send(world, address, "marketing")},
-    }
+async def complain(world, address):
+    """Post Postmark's complaint about an email of another tool, which shares the account."""
+    (
+        await world.stack.http.post(f"{world.stack.gateway}/v1/users", json={"email": address})
+    ).raise_for_status()
+    event = {"RecordType": "SpamComplaint", "MessageID": secrets.token_hex(8), "Email": address}
     login = (POSTMARK_LOGIN["username"], POSTMARK_LOGIN["password"])
     async with stranger() as postmark:
         await postmark.post(f"{world.stack.gateway}/webhooks/postmark", json=event, auth=login)
-
-    async def is_stored():
-        return await world.suppressed(address) and "category" in await entry_of(world, address)
-
-    await eventually(is_stored)
+    await eventually(lambda: world.suppressed(address))
 
 
-async def test_complaint_about_newsletter_stops_only_optional_categories(world):
-    """The timeline says so. A complaint about a receipt then stops all but one security email a day."""
+async def test_complaints_stop_only_optional_categories(world):
+    """The recipient reports every email. The timeline and `explain` say what is still sent."""
     address = someone("complained")
-    await world.until(await send(world, address, "marketing"), ("delivered", "complained"))
-    entry = await entry_of(world, address)
-    assert (entry["allows"], entry["category"]) == ("required", "marketing")
+    for category in ("marketing", "transactional", "security", "security", "transactional"):
+        sent = await send(world, address, category)
+        await world.until(sent, ("delivered", "complained"))
+    explained = await world.stack.http.get(f"{world.stack.gateway}/v1/notifications/{sent}/explain")
+    assert "a complaint does not stop required categories" in explained.text
     for category in ("marketing", "general"):
         found = await world.until(await send(world, address, category), SUPPRESSED)
         assert REQUIRED_PASSES in str(found["timeline"])
     assert await dry_run(world, address) == "send"
-    await world.until(await send(world, address, "transactional"), DELIVERED, ("delivered", "complained"))
-    found = await world.until(await send(world, address, "transactional"), SUPPRESSED)
-    assert "complaint. An email of the category `security` would be sent" in str(found["timeline"])
-    entry = await entry_of(world, address)
-    assert (entry["allows"], entry["category"]) == ("one_security_a_day", "transactional")
 
 
-async def test_sign_in_link_after_complaint_about_notice(world):
-    """It is tried, and `explain` says why. A complaint about the link then stops everything."""
-    address = someone("complained")
-    await world.until(await send(world, address, "transactional"), ("delivered", "complained"))
-    link = await send(world, address, "security")
-    await world.until(link, ("delivered", "complained"))
-    explained = await world.stack.http.get(f"{world.stack.gateway}/v1/notifications/{link}/explain")
-    assert "after a complaint about another required category, one security email" in explained.text
-    found = await world.until(await send(world, address, "security"), SUPPRESSED)
-    assert "complaint. This entry also stops the category `security`" in str(found["timeline"])
-    assert "allows" not in await entry_of(world, address)
+async def test_complaint_about_another_tools_email_stops_only_optional_categories(world):
+    """The report names no notification."""
+    address = someone("delivered")
+    await complain(world, address)
+    for category in ("security", "transactional"):
+        await world.until(await send(world, address, category), DELIVERED)
+    await world.until(await send(world, address, "marketing"), SUPPRESSED)
+
+
+async def test_complaint_that_only_sendgrid_knows_stops_only_optional_categories(world):
+    """SendGrid drops a newsletter. The next security email bypasses its list."""
+    address = someone("dropped-complaint")
+    await world.until(
+        await send(world, address, "marketing", priority="critical"), ("bounced", "soft_bounce")
+    )
+    await world.until(await send(world, address, "security", priority="critical"), DELIVERED)
+    await world.until(await send(world, address, "marketing"), SUPPRESSED)
 
 
 async def test_one_security_email_is_tried_after_bounce(world):
@@ -308,7 +305,7 @@ async def test_copy_of_security_email_gets_no_exception(world):
 async def test_complaint_bypasses_sendgrids_list(world, category):
     """The entry stays, although the email is delivered."""
     address = someone("dropped-complaint")
-    await complain_about_newsletter(world, address)
+    await complain(world, address)
     await world.until(await send(world, address, category, priority="critical"), DELIVERED)
     assert (await entry_of(world, address))["allows"] == "required"
 
@@ -318,7 +315,7 @@ async def test_providers_own_list_is_explained_and_widens_nothing(world, kind):
     """The timeline and the advice name the remedy, and the next security email is tried too."""
     await world.lead(critical="sendgrid", normal="postmark", bulk=kind)
     address = someone("inactive" if kind == "postmark" else "dropped-complaint")
-    await complain_about_newsletter(world, address)
+    await complain(world, address)
     step = ("failed", "recipient_refused") if kind == "postmark" else ("bounced", "soft_bounce")
     for _ in range(2):
         sent = await send(world, address, "security", priority="bulk")

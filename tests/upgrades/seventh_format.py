@@ -48,16 +48,16 @@ async def stock_complaint(http, users_url):
     token = ServiceTokens("email", SERVICE_SECRET).sign("users", ["users:write"])
     async with http_client(users_url, headers={"Authorization": f"Bearer {token}"}) as users:
         (await users.post("/suppression-causes/reports", json=report)).raise_for_status()
-    return await send_security_email(http, "first", "sent")
+    return await send_security_email(http, "first")
 
 
 async def use_complaint(http):
-    """The email that Rex got before the upgrade still counts for the day."""
-    await send_security_email(http, "second", "suppressed")
+    """Rex gets another security email on the same day. Returns its id."""
+    return await send_security_email(http, "second")
 
 
-async def send_security_email(http, name, status):
+async def send_security_email(http, name):
     request = NEWS | {"request_id": f"security-{name}", "to": COMPLAINANT, "category": "security"}
     notification_id = (await call(http, "POST", "notifications", request))["id"]
-    await eventually(partial(has, http, f"notifications/{notification_id}", "status", status))
+    await eventually(partial(has, http, f"notifications/{notification_id}", "status", "sent"))
     return notification_id

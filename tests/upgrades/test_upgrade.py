@@ -199,6 +199,10 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
     paths.append(f"notifications/{await send(http, later)}")
     shown = {path: await call(http, "GET", path) for path in paths}
     await installation.stop()
+    for entry in shown["suppressions"]["suppressions"]:
+        if entry["reason"] == "complaint":  # the upgrade ends its limit of one security email a day
+            entry["allows"] = "required"
+            del entry["next_try_at"]
 
     await installation.start(SERVICE_PROCESSES.start)
     await assert_whole(http, shown)
@@ -210,8 +214,7 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
     if of_newsletter:
         others += await use_newsletter(http)
     if to_complainant:
-        others.append(to_complainant)
-        await use_complaint(http)
+        others += [to_complainant, await use_complaint(http)]
     await assert_sent_once(http, simulator, ids, others)
     account = await call(http, "PUT", "users/external/grace", {"email": "grace@example.com"})
     assert account["id"] != user_id, "PUT takes over no guest, whichever release has stored it"

@@ -2,6 +2,8 @@
 
 from contextlib import AsyncExitStack
 from dataclasses import dataclass
+from datetime import UTC, datetime
+from itertools import pairwise
 from uuid import UUID
 
 import pytest
@@ -96,27 +98,38 @@ async def test_unsubscription_of_a_newer_user_stays_with_the_address(databases):
     assert opt_outs == {(b"of later", "email", "news")}
 
 
-TERMS = [
-    "now() + interval '1 day', null",
-    "null::timestamptz, 'required'",
-    "null::timestamptz, 'one_security_a_day'",
-    "null::timestamptz, null",
-]
+SOON = datetime(2200, 1, 1, tzinfo=UTC)
+LATER = datetime(2300, 1, 1, tzinfo=UTC)
+TERMS = {
+    "hard_bounce": [
+        (SOON, "one_security_a_day"),
+        (LATER, "one_security_a_day"),
+        (LATER, None),
+        (None, "required"),
+        (None, "one_security_a_day"),
+        (None, None),
+    ],
+    "complaint": [(SOON, None), (None, "required"), (None, None)],
+}
 """The expiry and the exception of suppressions, from the mildest to the strictest."""
 
 
-@pytest.mark.parametrize("place", range(len(TERMS) - 1))
-@pytest.mark.parametrize("stricter", ["old", "restored"])
-async def test_stricter_suppression_stays(databases, place, stricter):
-    """It does not matter which database has it."""
+@pytest.mark.parametrize(
+    ("reason", "milder", "stricter"),
+    [(reason, *pair) for reason in TERMS for pair in pairwise(TERMS[reason])],
+)
+@pytest.mark.parametrize("is_old_stricter", [True, False])
+async def test_stricter_suppression_stays(databases, reason, milder, stricter, is_old_stricter):
+    """It does not matter which database has it, and it stops no more than it did there."""
     add = """
         insert into suppressions (id, email, reason, source, created_at, expires_at, allows)
-        values (gen_random_uuid(), 'ada@example.com', 'complaint', '{}', now(), {})
+        values (gen_random_uuid(), 'ada@example.com', $1, 'api', now(), $2, $3)
     """
-    sides = {side: add.format(side, TERMS[place + (side == stricter)]) for side in ("old", "restored")}
-    await databases.fill(**sides)
-    await store.copy_suppressed_emails(databases.reader, databases.restored)
-    assert await databases.read("select source from suppressions") == {(stricter,)}
+    await databases.fill()
+    await databases.old.execute(add, reason, *(stricter if is_old_stricter else milder))
+    await databases.restored.execute(add, reason, *(milder if is_old_stricter else stricter))
+    assert await databases.copy(store.copy_suppressed_emails) == is_old_stricter
+    assert await databases.read("select expires_at, allows from suppressions") == {stricter}
 
 
 async def test_only_removed_devices_are_removed(databases):

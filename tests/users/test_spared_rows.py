@@ -308,21 +308,18 @@ async def test_removing_a_follower_keeps_their_other_topics(users, add_user):
 
 
 async def test_bounce_ends_without_the_other_entries_of_its_address(users, connection):
-    """A new bounce keeps an expired entry with another reason. A confirmation keeps a tried complaint."""
+    """A new bounce keeps an expired entry with another reason. A confirmation keeps a complaint."""
     address = fresh_address()
     expired = await suppress(users, address, "manual")
     await connection.execute("update suppressions set expires_at = now() where id = $1", expired)
-    await report(users, address, "complaint", category="transactional")
+    await report(users, address, "complaint")
     await report(users, address, "hard_bounce")
     await try_email(users, address)
 
     await identify(users, uuid4().hex, email=address, confirmed=True)
 
     left = await connection.fetch("select * from suppressions where email = $1 order by reason", address)
-    assert [(row["reason"], bool(row["next_try_at"])) for row in left] == [
-        ("complaint", True),
-        ("manual", False),
-    ]
+    assert [row["reason"] for row in left] == ["complaint", "manual"]
 
 
 async def test_erasure_keeps_an_address_that_another_account_had_confirmed(users):

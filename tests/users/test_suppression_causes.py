@@ -13,8 +13,6 @@ from support.world import fresh_address
 from tidings.kit.ids import now
 from users.conftest import fresh_phone, keep_addresses
 
-OPTIONAL = {"category": "marketing"}
-REQUIRED = {"category": "transactional"}
 DROP = {"is_drop": True}
 CATEGORIES = ("security", "transactional", "marketing")
 ALL_BUT_SECURITY = ["transactional", "marketing"]
@@ -86,36 +84,31 @@ async def backdate(users_settings, address):
     return change
 
 
-@pytest.mark.parametrize(
-    ("causes", "allows", "category"),
-    [
-        ([OPTIONAL], "required", "marketing"),
-        ([{"category": "never-created"}], "required", "never-created"),
-        ([OPTIONAL, {"category": "general"}], "required", "marketing"),
-        ([OPTIONAL, DROP], "required", "marketing"),
-        ([{"is_category_pending": True}, OPTIONAL], "required", "marketing"),
-        ([{"is_category_pending": True}, REQUIRED], "one_security_a_day", "transactional"),
-        ([REQUIRED], "one_security_a_day", "transactional"),
-        ([OPTIONAL, REQUIRED], "one_security_a_day", "transactional"),
-        ([REQUIRED, OPTIONAL], "one_security_a_day", "transactional"),
-        ([{"category": "security"}], None, "security"),
-        ([REQUIRED, {"category": "security"}], None, "security"),
-        ([{"category": "security"}, REQUIRED], None, "security"),
-        ([REQUIRED, {}], None, None),
-        ([{}], None, None),
-        ([DROP], None, None),
-        ([OPTIONAL, {}], None, None),
-        ([{}, OPTIONAL], None, None),
-    ],
-)
-async def test_widest_complaint_decides(users, address, causes, allows, category):
-    """Required emails are sent as long as every complaint was about an optional category."""
+@pytest.mark.parametrize("causes", [[{}], [DROP], [{}, {}], [{}, DROP], [DROP, {}]])
+async def test_complaint_stops_only_optional_emails(users, address, causes):
+    """Further complaints, and a provider's drop because of an earlier one, stop nothing more."""
     for cause in causes:
         await report(users, address, "complaint", **cause)
     (entry,) = await entries(users, address)
-    assert (entry.get("allows"), entry.get("category")) == (allows, category)
-    passing = {"required": {"security", "transactional"}, "one_security_a_day": {"security"}}.get(allows, ())
-    assert await stopped(users, address) == [one for one in CATEGORIES if one not in passing]
+    assert (entry["allows"], entry.get("expires_at")) == ("required", None)
+    assert await stopped(users, address) == ["marketing"]
+
+
+@pytest.mark.parametrize(
+    "reports",
+    [
+        [("complaint", {}), ("hard_bounce", {})],
+        [("hard_bounce", {}), ("complaint", {})],
+        [("hard_bounce", {}), ("complaint", DROP)],
+    ],
+)
+async def test_complaint_outlasts_a_bounce(users, address, reports):
+    """The bounce stops receipts until an email is delivered. Optional emails stay stopped after that."""
+    for reason, cause in reports:
+        await report(users, address, reason, **cause)
+    assert await stopped(users, address) == ALL_BUT_SECURITY
+    (await users.post("/suppressions/success", json={"email": address})).raise_for_status()
+    assert await stopped(users, address) == ["marketing"]
 
 
 @pytest.mark.parametrize("reason", ["complaint", "hard_bounce"])
@@ -125,32 +118,31 @@ async def test_added_and_imported_entries_stop_everything(users, address, reason
     """This holds before and after a report. Release 1.0 writes its entries with the same statement."""
     entry = {"email": address, "reason": reason}
     if not is_first:
-        await report(users, address, reason, **OPTIONAL)
+        await report(users, address, reason)
         assert await stopped(users, address) == STOPPED_BY[reason]
     if way == "add":
         (await users.post("/suppressions", json=entry)).raise_for_status()
     else:
         headers = {"Content-Type": "application/x-ndjson"}
         await users.post("/suppressions/import", content=msgspec.json.encode(entry), headers=headers)
-    await report(users, address, reason, **OPTIONAL)
+    await report(users, address, reason)
     assert await stopped(users, address) == list(CATEGORIES)
     assert (await entries(users, address))[0].keys().isdisjoint({"allows", "category", "next_try_at"})
 
 
 async def test_other_entry_still_stops_security_emails(users, address):
     """The obstacle then names the entry that stops them."""
-    await report(users, address, "complaint", **OPTIONAL)
+    await report(users, address, "complaint")
     await users.post("/suppressions", json={"email": address, "reason": "manual"})
     assert await stopped(users, address) == list(CATEGORIES)
     assert (await try_email(users, address))["reason"] == "manual"
 
 
-@pytest.mark.parametrize(("reason", "drop"), [("complaint", "hard_bounce"), ("hard_bounce", "complaint")])
-async def test_drop_adds_no_second_entry(users, address, reason, drop):
+async def test_drop_adds_no_bounce_to_a_complaint(users, address):
     """Providers do not always say why their own list has an address."""
-    await report(users, address, reason, **OPTIONAL)
+    await report(users, address, "complaint")
     before = await entries(users, address)
-    await report(users, address, drop, **DROP)
+    await report(users, address, "hard_bounce", **DROP)
     assert await entries(users, address) == before
 
 
@@ -203,7 +195,7 @@ async def test_expired_entry_does_not_widen_a_new_one(users, address, backdate):
 async def test_cause_is_exported_and_outlasts_the_user(users, address, add_user):
     """After an erasure, a new user at the address still gets required emails only."""
     user_id = await add_user(email=address)
-    await report(users, address, "complaint", **OPTIONAL)
+    await report(users, address, "complaint")
     assert (await users.get(f"/users/{user_id}/export")).json()["suppressions"] == await entries(
         users, address
     )
@@ -228,16 +220,6 @@ async def test_check_rejects_bad_category(users, address, category):
     assert [one["field"] for one in response.json()["errors"]] == ["$.category"]
 
 
-async def test_waiting_complaint_is_audited_once(users, address):
-    """A worker repeats its report every few seconds, until the gateway names the category."""
-    for _ in range(3):
-        await report(users, address, "complaint", is_category_pending=True)
-    await report(users, address, "complaint", **OPTIONAL)
-    (entry,) = await entries(users, address)
-    log = (await users.get("/audit-log", params={"subject": entry["id"]})).json()
-    assert [one["action"] for one in log["entries"]] == ["suppression.extended", "suppression.added"]
-
-
 @pytest.mark.parametrize("has_signed_up", [True, False])
 async def test_confirmation_after_the_try_ends_the_bounce(users, address, add_user, has_signed_up):
     """The guest is then merged, and the audit log has the reason."""
@@ -254,15 +236,19 @@ async def test_confirmation_after_the_try_ends_the_bounce(users, address, add_us
     assert "confirmed the address" in log["entries"][0]["detail"]["why"]
 
 
-@pytest.mark.parametrize("cause", [None, {}, DROP], ids=["not tried", "bounced again", "dropped"])
-async def test_confirmation_without_proof_leaves_the_bounce_and_warns(users, address, cause):
+@pytest.mark.parametrize(
+    ("reason", "cause"),
+    [(None, None), ("hard_bounce", {}), ("hard_bounce", DROP), ("complaint", DROP)],
+    ids=["not tried", "bounced again", "dropped", "dropped after a complaint"],
+)
+async def test_confirmation_without_proof_leaves_the_bounce_and_warns(users, address, reason, cause):
     """The warning names the entry, and a repeated call does not warn again."""
     await report(users, address, "hard_bounce")
-    if cause is not None:
-        assert await try_email(users, address) is None
-        await report(users, address, "hard_bounce", **cause)
-    warnings = await confirm(users, address)
     (entry,) = await entries(users, address)
+    if reason:
+        assert await try_email(users, address) is None
+        await report(users, address, reason, **cause)
+    warnings = await confirm(users, address)
     assert f"DELETE /v1/suppressions/{entry['id']}" in warnings["address_suppressed"]
     assert await confirm(users, address) == {}
 
@@ -289,10 +275,12 @@ async def test_old_confirmation_does_not_end_a_tried_bounce(users, address, add_
     assert len(await entries(users, address)) == 1
 
 
-@pytest.mark.parametrize(("cause", "codes"), [(OPTIONAL, []), (REQUIRED, ["address_suppressed"])])
-async def test_confirmation_warns_only_of_a_complaint_that_stops_receipts(users, address, cause, codes):
+@pytest.mark.parametrize(("is_added", "codes"), [(False, []), (True, ["address_suppressed"])])
+async def test_confirmation_warns_only_of_a_complaint_that_stops_receipts(users, address, is_added, codes):
     """No confirmation ends a complaint."""
-    await report(users, address, "complaint", **cause)
+    await report(users, address, "complaint")
+    if is_added:
+        await users.post("/suppressions", json={"email": address, "reason": "complaint"})
     assert list(await confirm(users, address)) == codes
     assert len(await entries(users, address)) == 1
 
@@ -336,7 +324,7 @@ async def test_imported_bounce_allows_required_emails_until_one_bounces(users, a
     assert await stopped(users, address) == ["marketing"]
     await report(users, address, "hard_bounce")
     assert await stopped(users, address) == ALL_BUT_SECURITY
-    assert "has also bounced or reported spam in Tidings" in await import_bounce(users, address)
+    assert "has also bounced in Tidings" in await import_bounce(users, address)
     assert await stopped(users, address) == ALL_BUT_SECURITY
     (entry,) = await entries(users, address)
     assert not entry.get("expires_at")

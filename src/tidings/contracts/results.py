@@ -8,8 +8,6 @@ from msgspec import Meta
 
 from tidings.contracts.base import Outgoing
 
-SENT_CATEGORIES_PATH: Final = "/internal/sent-categories"
-
 
 class MailboxProvider(StrEnum):
     """The operator of a mailbox, by the domain of its address. Companies' own domains are `other`."""
@@ -134,9 +132,3 @@ class Results(Outgoing, frozen=True, kw_only=True):
     split: ResultSplit | None = None
     groups: list[ResultGroup] = []
     more: bool = False
-
-
-class SentCategory(Outgoing, frozen=True, kw_only=True):
-    """The category in which a notification was sent; None until its worker's report is stored."""
-
-    category: str | None = None

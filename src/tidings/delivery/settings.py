@@ -19,8 +19,8 @@ class ChannelSettings(HttpSettings, frozen=True, kw_only=True):
     gateway_url: Annotated[
         str | None,
         about(
-            "the gateway, which decides about sends when Redis cannot, stores attachments, and knows the "
-            "categories of complaints; without it, attachments are read from 127.0.0.1:8000",
+            "the gateway, which decides about sends when Redis cannot, and stores attachments; without it, "
+            "attachments are read from 127.0.0.1:8000",
             "http://gateway:8000",
         ),
     ] = None

@@ -89,9 +89,10 @@ async def test_bounce_does_not_show_a_secret(
 
 
 async def test_complaint_suppresses_address(world: World, apply: Apply, address: str) -> None:
-    """After a complaint, the address gets no more emails, and no later delivery changes that."""
+    """After a complaint, the address gets only required emails, and no later delivery changes that."""
     await apply(receipt(ReceiptKind.COMPLAINT, address), receipt(DELIVERED, address, at=now()))
-    assert [reason for reason, _ in await suppressed(world, address)] == ["complaint"]
+    (entry,) = (await world.users.http.get("/suppressions", params={"email": address})).json()["suppressions"]
+    assert (entry["reason"], entry["allows"]) == ("complaint", "required")
 
 
 @pytest.mark.usefixtures("consumer")

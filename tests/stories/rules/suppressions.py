@@ -31,30 +31,23 @@ SUPPRESSIONS = [
         Report("digest", "complained"),
         *PROBES,
     ),
-    story("a complaint about a receipt allows one security email", *RECEIPT_REPORTED, *PROBES),
+    story("a complaint about a receipt", *RECEIPT_REPORTED, *PROBES),
+    story("a complaint about a security email", *resets("code"), Report("code", "complained"), *PROBES),
     story(
-        "a delivered try does not end a complaint",
-        *[*RECEIPT_REPORTED, *resets("try"), Report("try", "delivered"), *PROBES],
-        *[Until("thursday"), *resets("o", "p")],
+        "a delivered email does not end a complaint",
+        *[*COMPLAINED, *resets("code"), Report("code", "delivered"), *PROBES],
     ),
     story(
-        "a complaint about a security email stops everything",
-        *[*RECEIPT_REPORTED, *resets("try"), Report("try", "complained"), Until("thursday"), *PROBES],
+        "a complaint outlasts an earlier bounce",
+        *[RECEIPT, *BOUNCED, Report("receipt", "complained")],
+        *[*resets("try"), Report("try", "delivered"), *PROBES],
     ),
-    story(
-        "a complaint and a bounce share one try",
-        *[Send("first"), *RECEIPT_REPORTED, Report("first", "bounced"), *PROBES],
-    ),
-    story("a complaint without its email stops everything", LateComplaint("ada"), *PROBES),
+    story("a complaint without its email", LateComplaint("ada"), *PROBES),
     story(
         "a late bounce does not count at an address that no user has",
         *[Send("first"), Identify("ada", "new"), Report("first", "bounced"), Export("ada")],
     ),
-    story("a later complaint stops more", RECEIPT, *COMPLAINED, Report("receipt", "complained"), *PROBES),
-    story(
-        "a later complaint never stops less",
-        *[RECEIPT, Send("first"), Report("receipt", "complained"), Report("first", "complained"), *PROBES],
-    ),
+    story("a second complaint stops no more", RECEIPT, *COMPLAINED, Report("receipt", "complained"), *PROBES),
     *(
         story(
             f"an added entry with the reason {reason} stops security emails",

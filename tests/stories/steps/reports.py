@@ -3,7 +3,7 @@
 from stories.model import identity
 from stories.model.people import Place
 from stories.model.promise import Message, State
-from stories.model.suppressions import SECURITY, Allows
+from stories.model.suppressions import Allows
 from stories.model.world import World
 from stories.steps.step import Step
 
@@ -43,9 +43,7 @@ class Report(Step):
             email.state = State.FAILED
             suppressions.add_bounce(place, world.now)
         else:
-            allows = Allows.ONE_SECURITY_A_DAY if email.required else Allows.REQUIRED
-            allows = Allows.NOTHING if email.category == SECURITY else allows
-            suppressions.add(place, "complaint", world.now, allows)
+            suppressions.add(place, "complaint", world.now, Allows.REQUIRED)
 
 
 class LateComplaint(Step):
@@ -64,4 +62,4 @@ class LateComplaint(Step):
     def apply(self, world):
         mailbox = Place("email", self.place)
         world.late_complaints.add(mailbox)
-        world.consent.suppressions.add(mailbox, "complaint", world.now, Allows.NOTHING)
+        world.consent.suppressions.add(mailbox, "complaint", world.now, Allows.REQUIRED)

@@ -84,13 +84,12 @@ class SuppressionTerms(Outgoing, frozen=True, kw_only=True):
     next_try_at: datetime | None = None
 
 
-class SuppressionCause(Incoming, frozen=True, kw_only=True):
-    """The facts about a bounce or a complaint that decide what its entry stops."""
+class SuppressionCause(Incoming, frozen=True, kw_only=True, forbid_unknown_fields=False):
+    """The facts about a bounce or a complaint that decide what its entry stops.
 
-    category: str | None = None
-    """The category of the email that the recipient complained about, if it is known."""
-    is_category_pending: bool = False
-    """The category cannot be read yet. Another report follows."""
+    Workers of release 2.0 send further fields, and would not repeat a report that is rejected.
+    """
+
     is_drop: bool = False
     """The provider did not send an email, because its own list has the address."""
 

@@ -100,12 +100,10 @@ def check_consent(
 def _describe_exception(entry: SuppressionTerms) -> str:
     """The reason why an entry with `allows` lets an email through."""
     if entry.allows is AllowedEmails.ONE_SECURITY_A_DAY:
-        is_bounce = entry.reason is SuppressionReason.HARD_BOUNCE
-        cause = "a bounce" if is_bounce else "a complaint about another required category"
-        return f"after {cause}, one security email a day is tried"
+        return "after a bounce, one security email a day is tried"
     if entry.reason is SuppressionReason.HARD_BOUNCE:
         return "an imported bounce does not stop required categories"
-    return "a complaint about an optional category does not stop required categories"
+    return "a complaint does not stop required categories"
 
 
 def _describe_passing(entries: list[SuppressionTerms], at: datetime) -> str | None:

@@ -4,7 +4,6 @@ import asyncio
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
-from functools import partial
 from typing import Any, Literal
 
 import structlog
@@ -15,8 +14,11 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.messages import AnyReceipt, ReceiptKind, SubscriptionChange
 from tidings.contracts.secrets import HIDDEN
 from tidings.contracts.users import SuppressionReason
-from tidings.contracts.users.suppressions import UNKNOWN_TO_PROVIDER, describe_unsubscription
-from tidings.delivery.receipts.causes import CauseFinder
+from tidings.contracts.users.suppressions import (
+    UNKNOWN_TO_PROVIDER,
+    SuppressionCause,
+    describe_unsubscription,
+)
 from tidings.delivery.receipts.memory import SOFT_BOUNCE_LIMIT, ReceiptMemory
 from tidings.delivery.receipts.rejections import RejectedWebhooks
 
@@ -33,14 +35,12 @@ class SuppressionRules:
     the provider to stop. `has_subscriptions`: recipients opt out of single subscriptions, such as mailing
     lists, so an opt-in only ends an opt-out from the same one. On any channel, this also applies if the
     provider's report names a subscription. `soft_bounces_count`: repeated soft bounces suppress an address.
-    With `causes`, entries are stored with their cause, which only those of email addresses can have.
     """
 
     address: Literal["email", "phone"]
     opt_out: SuppressionReason
     has_subscriptions: bool
     soft_bounces_count: bool
-    causes: CauseFinder | None = None
 
 
 class SuppressionUpdater:
@@ -117,10 +117,7 @@ class SuppressionUpdater:
                 await self._memory.note_dead(address, latest.at)
                 await self._suppress_address(latest, SuppressionReason.HARD_BOUNCE, _describe_source(latest))
             case ReceiptKind.COMPLAINT:
-                for complaint in receipts:  # each may be about another category
-                    await self._suppress_address(
-                        complaint, SuppressionReason.COMPLAINT, _describe_source(complaint)
-                    )
+                await self._suppress_address(latest, SuppressionReason.COMPLAINT, _describe_source(latest))
             case ReceiptKind.SOFT_BOUNCE if self._rules.soft_bounces_count:
                 await self._count_soft_bounces(address, receipts)
             case ReceiptKind.DELIVERED:
@@ -141,18 +138,16 @@ class SuppressionUpdater:
 
     async def _suppress_address(self, receipt: AnyReceipt, reason: SuppressionReason, source: str) -> None:
         address = receipt.address
-        notification_id = receipt.notification_id
+        # Only the entries of email addresses have a cause.
+        cause = SuppressionCause(is_drop=receipt.is_drop) if self._rules.address == "email" else None
         try:
-            argument = self._address_argument(address or "")
-            suppress = partial(
-                self._users.suppress,
-                **argument,
+            await self._users.suppress(
+                **self._address_argument(address or ""),
                 reason=reason,
                 source=source,
-                notification_id=notification_id,
+                notification_id=receipt.notification_id,
+                cause=cause,
             )
-            causes = self._rules.causes
-            await (causes.report(receipt, suppress) if causes else suppress())
         except RemoteProblem as problem:
             # Providers may report addresses that our user service would never have accepted.
             log.warning("suppression_refused", address=address, problem=str(problem))

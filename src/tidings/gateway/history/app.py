@@ -13,7 +13,6 @@ from tidings.gateway.history.events.store import EventStore
 from tidings.gateway.history.explain.outages import OutageFinder
 from tidings.gateway.history.explain.store import ExplanationStore
 from tidings.gateway.history.providers.client import ProviderReader
-from tidings.gateway.history.results.categories import SentCategoryStore
 from tidings.gateway.history.results.reactions import Unsubscriptions
 from tidings.gateway.history.results.store import ResultStore
 from tidings.gateway.history.search.expected import ExpectedSubjects
@@ -68,7 +67,6 @@ def build_history(
             BacklogStore(database),
             DraftImpactChecker(database, connections.renderer),
             results,
-            SentCategoryStore(database),
             Unsubscriptions(database),
         ],
         consumers=[QueueConsumer(STATUS_QUEUE, StatusReportHandler(tracking), REPORTS_AT_ONCE)],

@@ -4,6 +4,8 @@ It only adds protection, so it can be repeated, also after the services have sta
 how many rows it has changed.
 """
 
+from collections.abc import Sequence
+
 from tidings.kit.audit.store import ACTOR
 from tidings.kit.postgres.database import Database
 from tidings.kit.postgres.reader import DatabaseReader
@@ -32,8 +34,8 @@ async def copy_mutes(old: DatabaseReader, database: Database) -> int:
 
 async def copy_suppressed_emails(old: DatabaseReader, database: Database) -> int:
     """Copy suppressed email addresses and devices. Of two entries for the same reason, the stricter stays."""
-    statement = _suppress_sql("suppressions", "lower(email), reason", "allows", "category")
-    count = await old.copy("select * from users.suppressions where email is not null", database, statement)
+    count = await old.copy(f"{_EMAILS} where allows is null", database, _ADD_EMAILS)
+    count += await old.copy(f"{_EMAILS} where allows is not null", database, _ADD_EMAILS_WITH_CAUSES)
     statement = _suppress_sql("suppressions", "token_sha256, reason")
     return count + await old.copy("select * from users.suppressions where email is null", database, statement)
 
@@ -76,23 +78,55 @@ def _rows_of(table: str) -> str:
     return f"jsonb_populate_recordset(null::{table}, $1)"
 
 
-def _suppress_sql(table: str, key: str, *exceptions: str) -> str:
-    """SQL that adds suppressions. `exceptions` are the columns that let some messages through."""
-    columns = ("source", "created_at", "expires_at", *exceptions)
+def _suppress_sql(table: str, key: str, columns: Sequence[str] = ("source", "created_at")) -> str:
+    """SQL that adds suppressions. A stricter one passes on its expiry and these `columns`."""
 
     def strictness(row: str) -> str:
-        terms = [f"coalesce({row}.expires_at, 'infinity')", *(f"{row}.{name} is null" for name in exceptions)]
-        if "allows" in exceptions:
-            terms.insert(1, f"{row}.allows is distinct from 'required'")
+        terms = [f"coalesce({row}.expires_at, 'infinity')"]
+        if table == "suppressions":
+            terms += [f"{row}.allows is distinct from 'required'", f"{row}.allows is null"]
         return f"({', '.join(terms)})"
 
     return f"""
     insert into {table} as kept select * from {_rows_of(table)}
-    on conflict ({key}) do update set {", ".join(f"{name} = excluded.{name}" for name in columns)}
+    on conflict ({key}) do update
+    set expires_at = excluded.expires_at, {", ".join(f"{name} = excluded.{name}" for name in columns)}
     where {strictness("excluded")} > {strictness("kept")}
     """
 
 
+# Assigning `source` fires the trigger that clears an entry's cause, so that it stops every email.
+_ADD_EMAILS = _suppress_sql("suppressions", "lower(email), reason")
+_ADD_EMAILS_WITH_CAUSES = _suppress_sql("suppressions", "lower(email), reason", ("allows", "category"))
+# The old database may lack the migration `reported_complaints`, which explains these conditions, and in
+# release 1.0 the columns of a cause. Without the conditions, its complaints would replace the migrated ones.
+_EMAILS = """
+select * from (
+    select id, email, reason, source, created_at, expires_at, cause.category, cause.tried_by,
+        case when not is_reported then cause.next_try_at end as next_try_at,
+        case when is_reported then 'required' else cause.allows end as allows
+    from users.suppressions as entry,
+        jsonb_to_record(to_jsonb(entry))
+            as cause (allows text, category text, tried_by uuid, next_try_at timestamptz),
+        lateral (
+            select reason = 'complaint' and (cause.allows is not null or cause.category is not null or (
+                (count(*) > 0 or source like '% (notification %)')
+                and count(*) filter (where actor <> 'email') = 0
+                and not exists (
+                    select from users.audit_log as imported
+                    where imported.action = 'suppressions.imported' and (
+                        imported.xmin = entry.xmin
+                        or imported.at between created_at and created_at + interval '10 seconds'
+                        and count(*) filter (where added.action = 'suppression.added') = 0
+                    )
+                )
+            )) as is_reported
+            from users.audit_log as added
+            where subject = entry.id::text and action in ('suppression.added', 'suppression.extended')
+        ) as origin
+    where email is not null
+) as entries
+"""
 # The subject of a user's own opt-out is the id. Those of erased and merged users must not come back.
 _ADD_OPT_OUTS = f"""
 insert into opt_outs select * from {_rows_of("opt_outs")} as copied

@@ -31,7 +31,6 @@ _ALLOWS_ANY = f"""
         where {_AT_ADDRESS} and allows is not null and (expires_at is null or expires_at > $2)
     )
 """
-_IS_REQUIRED = "select exists (select from categories where id = $1 and required)"
 # An entry keeps the cause that stops most. Assigning `source` would fire the trigger that clears the cause.
 # After another bounce, the try stays used, but without `tried_by` a confirmation does not end the entry.
 _ADD = """
@@ -46,12 +45,7 @@ _ADD = """
             when excluded.allows is not null then held.allows
         end,
         tried_by = null,
-        category = case
-            when held.allows is null then held.category
-            when excluded.allows is null then excluded.category
-            when held.allows = 'required' and excluded.allows <> 'required' then excluded.category
-            else coalesce(held.category, excluded.category)
-        end,
+        category = case when held.allows is not null then coalesce(held.category, excluded.category) end,
         expires_at = case
             when held.expires_at is null or excluded.expires_at is null then null
             else greatest(held.expires_at, excluded.expires_at)
@@ -83,29 +77,26 @@ class CauseStore:
         """Add a checked entry with its cause. An existing entry may stop more afterwards, but never less."""
         entry_id = new_id()
         async with self._database.transaction() as connection:
-            # A provider drops the very emails that an entry allows, which is no news about the address.
-            if cause.is_drop and await connection.fetchval(_ALLOWS_ANY, new.email, now()):
+            if cause.is_drop:
                 if failed := await connection.fetch(_FAIL_TRY, new.email):
                     await self._suppressions.forget_owners(connection, failed)
-                return
-            (row,) = await _add_entries(connection, {entry_id: new}, cause, is_imported=False)
-            is_new = row["id"] == entry_id
-            if is_new or not cause.is_category_pending:  # such a report is repeated every few seconds
-                await self._suppressions.record_addition(connection, row, actor, is_new=is_new)
+                # A provider drops the very emails that an entry allows, and may call each drop a bounce.
+                is_bounce = new.reason is SuppressionReason.HARD_BOUNCE
+                if is_bounce and await connection.fetchval(_ALLOWS_ANY, new.email, now()):
+                    return
+            (row,) = await _add_entries(connection, {entry_id: new}, is_imported=False)
+            await self._suppressions.record_addition(connection, row, actor, is_new=row["id"] == entry_id)
             await self._suppressions.forget_owners(connection, [row])
 
     async def add_all(
-        self, connection: Connection, entries: Sequence[NewSuppression], cause: SuppressionCause
+        self, connection: Connection, entries: Sequence[NewSuppression], category: str | None = None
     ) -> None:
-        """Add imported entries with their causes, in a transaction that is about to end.
+        """Add imported entries, in a transaction that is about to end.
 
-        The `cause` is that of the complaints among them.
+        The complaints among them show the `category` as that of the reported email.
         """
-        complaints = {new_id(): one for one in entries if one.reason is SuppressionReason.COMPLAINT}
-        others = {new_id(): one for one in entries if one.reason is not SuppressionReason.COMPLAINT}
-        rows = await _add_entries(connection, complaints, cause, is_imported=True)
-        rows += await _add_entries(connection, others, SuppressionCause(), is_imported=True)
-        if rows:
+        by_id = {new_id(): one for one in entries}
+        if rows := await _add_entries(connection, by_id, is_imported=True, category=category):
             await self._suppressions.forget_owners(connection, rows)
 
     async def claim_try(self, wanted: SecurityTry) -> Obstacle | None:
@@ -129,19 +120,19 @@ class CauseStore:
 async def _add_entries(
     connection: Connection,
     entries: Mapping[UUID, NewSuppression],
-    cause: SuppressionCause,
     *,
     is_imported: bool,
+    category: str | None = None,
 ) -> list[Record]:
-    """Add entries with the same cause. The keys are the ids for those that are new."""
+    """Add entries with their causes. The keys are the ids for those that are new."""
     if not entries:
         return []
     at = now()
-    is_required = await connection.fetchval(_IS_REQUIRED, cause.category)
     rows = []
     for entry_id, one in entries.items():
-        allows = allowed_after(one.reason, cause, is_required=is_required, is_imported=is_imported)
-        rows.append((entry_id, one.email, one.reason, one.source, one.expires_at, allows, cause.category))
+        allows = allowed_after(one.reason, is_imported=is_imported)
+        about = category if one.reason is SuppressionReason.COMPLAINT else None
+        rows.append((entry_id, one.email, one.reason, one.source, one.expires_at, allows, about))
     ids, emails, reasons, *terms = zip(*rows, strict=True)
     await connection.execute(_DELETE_EXPIRED, emails, reasons, at)
     return await connection.fetch(_ADD, at, ids, emails, reasons, *terms)

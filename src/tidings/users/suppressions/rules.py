@@ -1,7 +1,7 @@
 """Decides which entries the suppression list accepts, and how long they last.
 
-A complaint about an optional category stops no required one. Otherwise a customer who books years later
-would miss every receipt without knowing why.
+A complaint stops no required category, whichever email it was about. Otherwise a customer who returns years
+later could not reset their password, and would miss every receipt without knowing why.
 
 An imported bounce stops no required category either, because it may be years old and never expires.
 """
@@ -14,8 +14,7 @@ import msgspec
 
 from tidings.contracts.channels import ADDRESS_KINDS
 from tidings.contracts.users import NewSuppression, SuppressionReason
-from tidings.contracts.users.consent import SECURITY
-from tidings.contracts.users.suppressions import AllowedEmails, SuppressionCause
+from tidings.contracts.users.suppressions import AllowedEmails
 from tidings.kit.errors import FieldFault
 from tidings.kit.ids import now
 from tidings.users.destinations.rules import normal_address
@@ -28,7 +27,7 @@ PRESUMED_DEAD_LIFETIME = timedelta(days=30)
 """Such entries expire, because mailboxes are repaired and addresses are reused."""
 LONGEST = timedelta(days=36_500)
 TRY_INTERVAL = timedelta(hours=24)
-"""After a bounce, or a complaint about a required category, one security email is tried in this time."""
+"""After a bounce, one security email is tried in this time."""
 STRONGEST_FIRST = ("stopped", "complaint", "hard_bounce", "invalid", "manual", "unsubscribe")
 """If several reasons apply, the first one in this list is reported."""
 
@@ -59,26 +58,16 @@ def checked_suppression(
     return msgspec.structs.replace(fitted, expires_at=new.expires_at or default_expiry)
 
 
-def allowed_after(
-    reason: SuppressionReason, cause: SuppressionCause, *, is_required: bool, is_imported: bool
-) -> AllowedEmails | None:
-    """The emails that a new entry allows. `is_required` is about the category of the cause.
+def allowed_after(reason: SuppressionReason, *, is_imported: bool) -> AllowedEmails | None:
+    """The emails that a new entry allows, if a worker has reported it or it comes from an import of users.
 
-    An entry never allows more later, so a complaint allows required ones while its category is being read.
-    An imported bounce or complaint may be years old, so required emails are sent until one of them has one.
+    An imported bounce may be years old, so required emails are sent until one of them bounces.
     """
-    if reason not in {SuppressionReason.HARD_BOUNCE, SuppressionReason.COMPLAINT}:
-        return None
-    if is_imported:
+    if reason is SuppressionReason.COMPLAINT:
         return AllowedEmails.REQUIRED
     if reason is SuppressionReason.HARD_BOUNCE:
-        return AllowedEmails.ONE_SECURITY_A_DAY
-    is_optional = cause.category is not None and not is_required
-    if is_optional or cause.is_category_pending:
-        return AllowedEmails.REQUIRED
-    if cause.category in {None, SECURITY.id}:
-        return None
-    return AllowedEmails.ONE_SECURITY_A_DAY
+        return AllowedEmails.REQUIRED if is_imported else AllowedEmails.ONE_SECURITY_A_DAY
+    return None
 
 
 def with_normal_address[Addressed: msgspec.Struct](named: Addressed, phones: PhoneNumbers) -> Addressed:

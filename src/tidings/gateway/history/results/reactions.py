@@ -37,11 +37,6 @@ def _encode_labels(labels: ResultLabels) -> str:
     return " ".join(map(str, msgspec.structs.astuple(labels)))
 
 
-def category_in(labels: str) -> str:
-    """The category in the stored labels of a notification."""
-    return labels.split(" ")[ResultLabels.__struct_fields__.index("category")]
-
-
 async def add_reactions(
     connection: Connection, remarks: Sequence[StatusEvent], labels: Mapping[UUID, str]
 ) -> None:
