@@ -143,7 +143,7 @@ async def test_import_waits_for_all_answers(page, check, stack):
     await choose(page, "readers.csv", "\n".join(["Email,Newsletter,DNC,Status", *lines]).encode())
     await page.get_by_role("heading", name="3 questions before you import").wait_for()
     await expect(page.get_by_role("button", name="Import")).to_be_disabled()
-    await expect(page.get_by_role("group", name="“Status”")).to_contain_text("'cancelled' in line 5")
+    await expect(page.get_by_role("group", name="“Status”")).to_contain_text("“cancelled” 1 line")
     assert not re.search("[=_]", await page.locator("#questions").inner_text())
     await check()
     await answer(page, "“Newsletter”", "An empty cell means no")
@@ -151,7 +151,7 @@ async def test_import_waits_for_all_answers(page, check, stack):
     await page.get_by_role("button", name="Use these answers").click()
     await expect(page.get_by_role("heading", name="1 question before you import")).to_be_focused()
     await expect(page.get_by_role("button", name="Import")).to_be_disabled()
-    await answer(page, "“Status”", "those people want no messages")
+    await answer(page, "“Status”", "cancelled")
     await page.get_by_role("button", name="Use this answer").click()
     await expect(page.get_by_role("heading", name="Expected result")).to_be_focused()
     await expect(page.get_by_label("Read Newsletter as")).to_have_value("subscribed:empty_means_no")
@@ -180,19 +180,21 @@ async def test_rejected_people_are_shown_before_the_import(page):
     """Of two contacts with one id, the later one is rejected."""
     tag = uuid4().hex
     await page.goto("/import-people")
-    await choose(page, "two.csv", f"Customer ID,Email\n{tag},a@{tag}.example\n{tag},b@{tag}.example".encode())
+    await choose(page, "two.csv", f"External ID,Email\n{tag},a@{tag}.example\n{tag},b@{tag}.example".encode())
     await expect(page.get_by_role("row", name="Line 2 has the same id")).to_contain_text("3")
     await expect(page.get_by_role("button", name="Import 1 user")).to_be_enabled()
 
 
 async def test_confirmed_column(page):
-    """The column is read as on the command line. Without that choice, the page warns."""
-    address = f"{uuid4().hex}@example.com"
+    """The column `confirmed` is read as on the command line, and a similar name is a question."""
+    row = f"{uuid4().hex},{uuid4().hex}@example.com,yes"
     await page.goto("/import-people")
-    await choose(page, "accounts.csv", f"external_id,email,confirmed\n{uuid4().hex},{address},yes".encode())
-    await expect(page.get_by_label("Read confirmed as")).to_have_value("confirmed")
-    await page.get_by_label("Read confirmed as").select_option("")
-    await page.get_by_text("read it as “Address is confirmed”").wait_for()
+    await choose(page, "accounts.csv", f"external_id,email,confirmed\n{row}".encode())
+    await expect(page.locator("#columns td:last-child").last).to_have_text("Address is confirmed")
+    await choose(page, "accounts.csv", f"external_id,email,email_verified\n{row}".encode())
+    await answer(page, "“email_verified”", "has confirmed their address")
+    await page.get_by_role("button", name="Use this answer").click()
+    await expect(page.locator("#columns td:last-child").last).to_have_text("Address is confirmed")
 
 
 async def test_unsubscribes_of_one_category(page, check, stack):

@@ -111,7 +111,7 @@ def find_suppression(
 ) -> Obstacle | None:
     """The first of an address's entries that stops a notification `at` that time, by default now.
 
-    An unsubscription, an imported bounce or a complaint about an optional category does not stop required
+    An unsubscription, an imported bounce, or a reported or imported complaint does not stop required
     categories. The reply STOP does, because providers and carriers then block the number anyway. Without a
     `notification_id`, the answer is for a new notification.
     """

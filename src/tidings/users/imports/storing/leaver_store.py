@@ -10,7 +10,7 @@ from uuid import UUID
 
 from tidings.contracts.users import ImportFault, NewSuppression, SuppressionReason
 from tidings.contracts.users.imports import Adjustment
-from tidings.contracts.users.suppressions import AllowedEmails, SuppressionCause
+from tidings.contracts.users.suppressions import AllowedEmails
 from tidings.kit.audit.store import record
 from tidings.kit.postgres.database import Connection
 from tidings.users.addresses import IMPORT_SOURCE
@@ -40,8 +40,8 @@ _STAYS_STRICTER = {
         "that entry stays. To allow them, remove the entry and import the file again"
     ),
     AllowedEmails.ONE_SECURITY_A_DAY: (
-        "This address has also bounced or reported spam in Tidings, so it still gets only one `security` "
-        "email a day. Its entry does not expire"
+        "This address has also bounced in Tidings, so it still gets only one `security` email a day. "
+        "Its entry does not expire"
     ),
 }
 
@@ -54,10 +54,6 @@ class LeaverStore:
     causes: CauseStore
     subject: Subject
 
-    @property
-    def _suppression_cause(self) -> SuppressionCause:
-        return SuppressionCause(category=self.subject.category)
-
     async def store(self, rows: Sequence[Row], import_id: UUID, *, actor: str) -> Stored[Row]:
         """Store a batch as a whole, with one entry in the audit log."""
         async with self.imports.transaction() as connection:
@@ -69,7 +65,7 @@ class LeaverStore:
             ]
             await self.imports.store_opt_outs(connection, refusing)
             entries = _build_suppressions(rows)
-            await self.causes.add_all(connection, entries, self._suppression_cause)
+            await self.causes.add_all(connection, entries, self.subject.category)
             detail: dict[str, object] = {"means": self.subject.means, "created": stored.created}
             detail |= {"updated": stored.updated, "opted_out": len(refusing), "suppressed": len(entries)}
             detail |= {"category": self.subject.category} if self.subject.category else {}
@@ -98,20 +94,16 @@ class LeaverStore:
         ids = {named[place][0].line: user_id for place, (user_id, _) in found.items()}
         notes = await warn_of_missed_opt_outs(connection, rows, ids)
         notes += await warn_of_ended_subscriptions(connection, rows, ids, self.imports.opt_out_keys)
-        notes += await _warn_of_stricter_entries(connection, rows, self._suppression_cause)
+        notes += await _warn_of_stricter_entries(connection, rows)
         return Stored(created, updated, notes)
 
 
-async def _warn_of_stricter_entries(
-    connection: Connection, rows: Sequence[Row], cause: SuppressionCause
-) -> list[ImportFault]:
+async def _warn_of_stricter_entries(connection: Connection, rows: Sequence[Row]) -> list[ImportFault]:
     """Warnings for lines that would allow some emails, but whose address has an entry that allows fewer."""
     allowing = [
         (row.line, row.person.email, reason)
         for row in rows
-        if row.person
-        and (reason := row.consent.suppressed)
-        and allowed_after(reason, cause, is_required=False, is_imported=True)
+        if row.person and (reason := row.consent.suppressed) and allowed_after(reason, is_imported=True)
     ]
     found = await connection.fetch(_STRICTER, *zip(*allowing, strict=True)) if allowing else []
     return [
