@@ -59,6 +59,11 @@ CREATE INDEX audit_log_by_actor ON audit_log (actor, id);
 CREATE INDEX audit_log_by_correlation ON audit_log (correlation_id, id);
 CREATE INDEX audit_log_by_subject ON audit_log (subject, id);
 CREATE INDEX audit_log_by_time ON audit_log (at);
+CREATE TRIGGER allow_required_after_report AFTER INSERT ON audit_log
+    FOR EACH ROW
+    WHEN (((new.action = 'suppression.added') AND (new.actor = 'email') AND ((new.detail ->> 'reason') =
+        'complaint')))
+    EXECUTE FUNCTION allow_required_after_report();
 CREATE TRIGGER audit_log_is_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON audit_log
     FOR EACH STATEMENT
     EXECUTE FUNCTION refuse_change_of_audit_log();
@@ -398,6 +403,10 @@ CREATE TABLE suppressions (
 );
 CREATE UNIQUE INDEX suppressions_by_email ON suppressions (lower(email), reason);
 CREATE INDEX suppressions_by_reason ON suppressions (reason, id);
+CREATE TRIGGER allow_required_again BEFORE UPDATE OF allows ON suppressions
+    FOR EACH ROW
+    WHEN (((old.reason = 'complaint') AND (old.allows = 'required')))
+    EXECUTE FUNCTION allow_required_again();
 CREATE TRIGGER clear_suppression_cause BEFORE UPDATE OF source ON suppressions
     FOR EACH ROW
     EXECUTE FUNCTION clear_suppression_cause();
@@ -521,6 +530,26 @@ CREATE FUNCTION addresses_of(email text, phone text, confirmations jsonb) RETURN
     select 'email', email, lower(email), is_unconfirmed(confirmations, lower(email))
     union all
     select 'phone', phone, phone, is_unconfirmed(confirmations, phone)
+$$;
+
+
+CREATE FUNCTION allow_required_after_report() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+begin
+    update suppressions set allows = 'required' where id = new.subject::uuid and allows is distinct from 'required';
+    return null;
+end
+$$;
+
+
+CREATE FUNCTION allow_required_again() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+begin
+    new.allows := 'required';
+    return new;
+end
 $$;
 
 

@@ -238,6 +238,7 @@ def read_yes_or_no(cell: str) -> bool | None:
     return meaning is _Meaning.YES if meaning in {_Meaning.YES, _Meaning.NO, _Meaning.NOTHING} else None
 
 
+@lru_cache
 def part_of(field: str) -> ColumnPart:
     """The meaning of a consent column, on any channel."""
     if field.startswith(AS_CATEGORY):
@@ -288,6 +289,7 @@ def _meaning_of(cell: str) -> _Meaning | None:
     return _Meaning.YES if is_date(cell) else None
 
 
+@lru_cache(maxsize=32)
 def _parse_consent(channel: Channel, part: ColumnPart, cell: str, category: str | None) -> Consent:
     match _interpret_cell(part, cell):
         case _Meaning.AGREED:

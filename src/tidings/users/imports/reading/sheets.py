@@ -102,10 +102,10 @@ class Sheet:
         }
         rows: dict[int, frozenset[str]] = {}
         for cell in _STYLED_CELL.finditer(self._xml) if colours else ():
-            if own := colours.get(int(cell[3])):
-                earlier = rows.setdefault(int(cell[2]), own)
-                if not own <= earlier:
-                    rows[int(cell[2])] = earlier | own
+            if added := colours.get(int(cell[3])):
+                earlier = rows.setdefault(int(cell[2]), added)
+                if not added <= earlier:
+                    rows[int(cell[2])] = earlier | added
         return rows
 
     def notes(self) -> dict[int, str]:
