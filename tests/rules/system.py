@@ -110,6 +110,9 @@ class System:
             for channel in Channel:
                 chosen = [other_than(channel), channel]
                 await self._publish(f"{name}-by-{channel}", category, schema=schema, channels=chosen)
+        await self._publish("security", "security")
+        for channel in Channel:
+            await self._publish(f"security-by-{channel}", "security", channels=[other_than(channel), channel])
         await self.call("PUT", f"/v1/users/external/{COLLEAGUE}", {"name": "Grace"})
         for name, senders in (("bakery", ["bakery"]), ("hooked", None)):
             key = {"name": name, "scopes": ["*"], "senders": senders}

@@ -6,7 +6,7 @@ from rules.cell import SENT
 from rules.colleague import SCOPES, colleague_with
 from rules.entry_points.calls import Call
 from rules.entry_points.senders import open_entry_points
-from rules.readers import assert_hidden, containing
+from rules.readers import assert_hidden, callbacks, containing
 from rules.system import HEADING, NOT_A_NUMBER
 from rules.table import Case, holds_everywhere
 from rules.test_rules import NO_NOTIFICATION, NO_PROVIDER
@@ -65,6 +65,47 @@ async def test_texts_in_every_way(system):
             Case("variable", stays_hidden, NO_NOTIFICATION),
             Case("content", stays_hidden, NO_NOTIFICATION | no_content, own_content=True),
             category="letters",
+            key="hooked",
+        )
+        assert_hidden(await colleague.look_around(), *marks)
+
+
+async def test_subjects_in_security(system):
+    """In `security`, a subject or title is hidden like the body, although no schema marks its code."""
+    marks = []
+
+    async def stays_hidden(cell):
+        assert await cell.outcome() == SENT
+        assert (
+            cell.code in (await system.call("GET", f"/v1/notifications/{cell.id}", key=cell.key))["subject"]
+        )
+        assert (await trusted.search(cell.code))[0] == 1
+        if cell.way is SINGLE and cell.traits.refusal:
+            async with cell.refused_by_provider():
+                assert await cell.outcome() == "content_refused"
+            await cell.find_dead_letter()
+        marks.append(cell.code)
+        assert await colleague.search(cell.code) == (0, None)
+        places = await colleague.look_at_user(cell.user_id, in_console=cell.way.name in WITH_OWN_PAGES)
+        assert_hidden(places | (await callbacks(cell) if cell.way is SINGLE else {}), cell.code)
+
+    never = NO_NOTIFICATION | {"digest": "a required category has none", "broadcast": "all may read it"}
+    never |= {
+        "SMTP": "it is confidential",
+        "repeat": "no cap stops the original, and the colleague repeats it",
+    }
+    others = {
+        way.name: "the category is in the message" for way in WAYS if way.name not in {"single", "schedule"}
+    }
+    async with (
+        colleague_with(system, SCOPES) as colleague,
+        colleague_with(system, {"notifications:read", "content:read"}) as trusted,
+    ):
+        await holds_everywhere(
+            system,
+            Case("variable", stays_hidden, never),
+            Case("content", stays_hidden, others, own_content=True, options={"confidential": False}),
+            category="security",
             key="hooked",
         )
         assert_hidden(await colleague.look_around(), *marks)

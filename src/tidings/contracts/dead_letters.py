@@ -171,8 +171,8 @@ class DeadLetterDetail(DeadLetter, frozen=True, kw_only=True):
     """A dead letter with the original `message` (or an unreadable `body`), its attempts and its replays.
 
     `revision` grows with each edit and each replay. Secret values are shown as dots, and as null once they
-    are deleted. With `text_hidden`, so are the variables and all content but the subject or title: another
-    API key sent it, and you lack the scope `content:read`.
+    are deleted. With `text_hidden`, so are the variables and the content: another API key sent it, and you
+    lack the scope `content:read`. The subject or title stays, except in the category `security`.
     """
 
     message: DeliveryMessage | None = None

@@ -1,7 +1,8 @@
 """Who may read the text of a notification, and what everyone else sees (docs/tracking.md).
 
 The text is the body with its links and data, the variables, the caller's own headers and the URLs of files.
-Subjects and titles are not part of it. Secret values are hidden from all readers (contracts/secrets.py).
+Subjects and titles are only part of it in the category `security`. Secret values are hidden from all readers
+(contracts/secrets.py).
 """
 
 import re
@@ -26,6 +27,7 @@ from tidings.contracts.secrets import (
     without_quotations,
     without_secrets,
 )
+from tidings.contracts.users.consent import SECURITY
 
 _PHRASE: Final = 20
 """So many characters in a row are not both in a text and in a provider's response by chance."""
@@ -46,19 +48,25 @@ def may_read_text(caller: _Caller, sent_by: str | None, *, of_broadcast: bool = 
     return of_broadcast or caller.owner == sent_by or caller.may(Scope.CONTENT_READ)
 
 
+def is_subject_text(category: str | None) -> bool:
+    """Whether a subject or title is part of the text, because it often contains a code. None is unknown."""
+    return category in {SECURITY.id, None}
+
+
 def variables_without_text(variables: Mapping[str, Any]) -> dict[str, Any]:
     """The same names, with dots for each value."""
     return hidden_variables(variables, [[name] for name in variables])
 
 
 def content_without_text[Content: (InlineContent, MessageContent, NotificationContent)](
-    content: Content,
+    content: Content, category: str | None
 ) -> Content:
-    """The content with only its subjects and titles, and dots as the text of each channel."""
+    """The content with dots as the text of each channel. At most its subjects and titles stay."""
+    kept = () if is_subject_text(category) else ("subject", "title")
     parts: dict[str, Any] = {}
     for channel in Channel:
         if part := content.on(channel):
-            heading = {name: getattr(part, name) for name in ("subject", "title") if hasattr(part, name)}
+            heading = {name: getattr(part, name) for name in kept if hasattr(part, name)}
             parts[channel] = replace(part.saying(HIDDEN), **heading)
     return replace(content, **parts)
 
@@ -71,13 +79,14 @@ def message_without_text(message: DeliveryMessage) -> DeliveryMessage:
         unsubscribe_headers=dict.fromkeys(message.email.unsubscribe_headers, HIDDEN),
         attachments=[replace(one, url=one.url and HIDDEN) for one in message.email.attachments],
     )
-    content = message.content and content_without_text(message.content)
+    content = message.content and content_without_text(message.content, message.content.category)
     return replace(message, variables=variables_without_text(message.variables), content=content, email=email)
 
 
 def item_without_text(item: InboxItem) -> InboxItem:
-    """A message of an inbox with only its title, and dots as its body."""
-    return replace(item, body=HIDDEN, link=None, icon=None, actions=[], data={})
+    """A message of an inbox with dots as its body. At most its title stays."""
+    title = HIDDEN if is_subject_text(item.category) else item.title
+    return replace(item, title=title, body=HIDDEN, link=None, icon=None, actions=[], data={})
 
 
 def detail_without_text(detail: str, reason: str | None) -> str:

@@ -1,16 +1,26 @@
 """Looks up whose texts a caller may read, and keeps texts out of the reports of providers."""
 
 from collections.abc import Collection, Sequence
+from typing import Final
 from uuid import UUID
 
 import msgspec
 
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.contracts.texts import may_read_text, without_quoted_text
+from tidings.contracts.users.consent import SECURITY
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE
 from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.security.auth import Principal
+
+SUBJECT_IS_TEXT: Final = f"""
+(channel = 'sms' or result_labels is null or split_part(result_labels, ' ', 2) = '{SECURITY.id}')
+"""
+"""SQL for `is_subject_text` of the subject that a worker has reported, with the category in its labels.
+
+The subject of a text message is always its text.
+"""
 
 
 async def find_readable(database: Database, reader: Principal, ids: Collection[UUID]) -> set[UUID]:

@@ -81,6 +81,7 @@ async def read_inbox_of_user(
     """Lists messages as the user sees them, but with dots for secrets. Nothing is marked.
 
     Without the scope `content:read`, you only get the titles of the messages that your key has not sent.
+    In the category `security`, those titles are dots too.
     """
     person = _identify_person(user_id, request, sandbox=sandbox)
     await _apply_merges(merger, person.user_id)

@@ -6,6 +6,7 @@ from uuid import uuid4
 import pytest
 
 from gateway.conftest import TEST_API_KEY
+from gateway.keys import add_key
 from tidings.contracts.secrets import HIDDEN
 from tidings.kit.ids import now
 
@@ -91,6 +92,43 @@ async def test_expected_subject_of_a_template(world, waiting, source, expected):
     )
     one = await waiting(template_id=name, variables={"name": "Ada", "code": "482916", "order": {"number": 7}})
     assert (one["subject"], one["expected_subject"]) == (None, expected)
+
+
+async def test_expected_subject_in_security(gateway, world, waiting, admin):
+    """Only the key that sent it and keys with `content:read` see it, with a template and without one."""
+    email = {"subject": "{{ code }} is your code", "text": "Enter it"}
+    template = f"code-{uuid4()}"
+    await world.templates.add(
+        "/templates", {"id": template, "category": "security", "content": {"en": {"email": email}}}
+    )
+    own = {"content": {"email": email | {"subject": "4711 is your code"}}, "category": "security"}
+    for one in (
+        await waiting(template_id=template, variables={"code": "4711"}),
+        await waiting(**own, template_id=None, variables={}, confidential=False),
+    ):
+        for scopes, expected in (([], HIDDEN), (["content:read"], "4711 is your code")):
+            headers = {"Authorization": f"Bearer {await add_key(admin, 'notifications:read', *scopes)}"}
+            read = await gateway.get(f"/v1/notifications/{one['id']}", headers=headers)
+            assert read.json()["expected_subject"] == expected
+
+
+@pytest.mark.parametrize(("category", "is_shown"), [("news", True), ("security", False), (None, False)])
+async def test_stored_subject_by_category(gateway, waiting, admin, category, is_shown):
+    """The worker's category decides who reads and finds a subject. An unknown one hides it."""
+    word, notification_id = uuid4().hex, (await waiting())["id"]
+    await admin.execute(
+        "insert into events (notification_id, attempt, status, at, trace) values ($1, 1, 'retrying', now(),"
+        " jsonb_build_array(jsonb_build_array('subject', 'passed', $2::text)))",
+        notification_id,
+        word,
+    )
+    labels = category and f"0 {category} default other "
+    await admin.execute("update notifications set result_labels = $2 where id = $1", notification_id, labels)
+    headers = {"Authorization": f"Bearer {await add_key(admin, 'notifications:read')}"}
+    read = await gateway.get(f"/v1/notifications/{notification_id}", headers=headers)
+    assert read.json()["subject"] == (word if is_shown else HIDDEN)
+    assert await found(gateway, word, headers=headers) == [notification_id] * is_shown
+    assert await found(gateway, word) == [notification_id]
 
 
 async def test_expected_subject_of_own_content(waiting):

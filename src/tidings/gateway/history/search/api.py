@@ -45,7 +45,8 @@ async def search_notifications(
     """Lists the notifications that match all filters, without their timelines."""
     found = await search_store.page(wanted, request.user, before=position_of(cursor), limit=limit + 1)
     page, next_cursor = page_of(found, limit)
-    return Notifications(notifications=await expected_subjects.added_to(page), next_cursor=next_cursor)
+    page = await expected_subjects.added_to(page, request.user)
+    return Notifications(notifications=page, next_cursor=next_cursor)
 
 
 @routes.post(
@@ -67,9 +68,9 @@ async def search_subjects(
 ) -> SubjectMatches:
     """Finds notifications whose `subject` contains all words. Capital letters and accents do not matter.
 
-    Secret values and confidential content are never searched, and text messages only if you may read them.
-    One request reads the newest 10,000 attempts, or 1,000 notifications with a `filter` or a test key.
-    Continue with `next_cursor` until it is null.
+    Secret values and confidential content are never searched. Text messages, and subjects in the category
+    `security`, are only searched if you may read them. One request reads the newest 10,000 attempts, or 1,000
+    notifications with a `filter` or a test key. Continue with `next_cursor` until it is null.
 
     A notification is only found after a worker has rendered it. Quotation marks are ignored, and so is a
     prefix such as `Re:` or `Fwd:`.
@@ -96,7 +97,7 @@ async def read_notification(
     """Returns the current state, and the timeline with every step that led to it."""
     found = await search_store.notification(NOTIFICATION.id_of(notification_id), request.user)
     found = NOTIFICATION.found(if_visible_to(request.user, found), notification_id)
-    return (await expected_subjects.added_to([found]))[0]
+    return (await expected_subjects.added_to([found], request.user))[0]
 
 
 @routes.post(

@@ -17,11 +17,14 @@ from tidings.client.internal.templates import TemplatesClient
 from tidings.contracts.contents import RENDERED
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import MAX_OF_SUBJECT, Notification
-from tidings.contracts.secrets import hidden, hidden_variables, value_at
+from tidings.contracts.secrets import HIDDEN, hidden, hidden_variables, value_at
 from tidings.contracts.templates import CompiledTemplate
+from tidings.contracts.texts import is_subject_text
+from tidings.gateway.history.texts import find_readable
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.short_rows import SIZE_OF_MESSAGE, WHOLE_MESSAGE, WHOLE_TRACE
 from tidings.kit.postgres.database import Database
+from tidings.kit.security.auth import Principal
 from tidings.rendering.locales import pick_locale
 from tidings.rendering.schemas.secrets import secret_paths
 
@@ -43,8 +46,8 @@ class ExpectedSubjects:
         self._database = database
         self._templates = templates
 
-    async def added_to(self, notifications: Sequence[Notification]) -> list[Notification]:
-        """Return the notifications with `expected_subject` filled in.
+    async def added_to(self, notifications: Sequence[Notification], reader: Principal) -> list[Notification]:
+        """Return the notifications with `expected_subject` filled in, as `reader` may see it.
 
         Without the template service, only those with their own content get a subject.
         """
@@ -59,8 +62,9 @@ class ExpectedSubjects:
         templates = dict(
             zip(versions, await asyncio.gather(*map(self._fetch_template, versions)), strict=True)
         )
+        readable = await find_readable(self._database, reader, messages)
         subjects = {
-            key: _expected_subject(one, templates.get(_template_version(one)))
+            key: _expected_subject(one, templates.get(_template_version(one)), is_readable=key in readable)
             for key, one in messages.items()
         }
         return [msgspec.structs.replace(one, expected_subject=subjects.get(one.id)) for one in notifications]
@@ -79,13 +83,21 @@ def _template_version(message: DeliveryMessage) -> Version:
     return message.template_id, message.template_version
 
 
-def _expected_subject(message: DeliveryMessage, template: CompiledTemplate | None) -> str | None:
+def _expected_subject(
+    message: DeliveryMessage, template: CompiledTemplate | None, *, is_readable: bool
+) -> str | None:
     if message.content is not None:
+        category = message.content.category
         text = getattr(message.content.on(message.channel), "subject", "")
+    elif template is not None:
+        category = template.category
+        text = _fill_subject(template, message)
     else:
-        text = _fill_subject(template, message) if template else ""
+        return None
     text = " ".join(with_inert_links(text).split())[:MAX_OF_SUBJECT]
-    return text if text.strip(f"{UNKNOWN} ") else None
+    if not text.strip(f"{UNKNOWN} "):
+        return None
+    return HIDDEN if is_subject_text(category) and not is_readable else text
 
 
 def _fill_subject(template: CompiledTemplate, message: DeliveryMessage) -> str:

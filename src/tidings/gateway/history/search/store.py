@@ -27,7 +27,7 @@ from tidings.gateway.access.merges.store import read_other_ids
 from tidings.gateway.history.search.lookup import LOOKUP_TIMEOUT, look_up
 from tidings.gateway.history.search.search import NotificationSearch
 from tidings.gateway.history.search.subjects import find_subjects
-from tidings.gateway.history.texts import find_readable
+from tidings.gateway.history.texts import SUBJECT_IS_TEXT, find_readable
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE, WHOLE_TRACE
 from tidings.kit.http.pages import position_of
@@ -67,9 +67,7 @@ class SearchStore(SqlStore):
                 return None
             events = await connection.fetch(_READ_EVENTS, notification_id)
         deleted = sorted(set(map(json_path, row["deleted_secrets"])))
-        [found] = await self._shown_to(
-            reader, [_notification_from_row(row, _build_timeline(row, events), reader)]
-        )
+        [found] = await self._shown_to(reader, [row], _build_timeline(row, events))
         return replace(found, deleted_secrets=deleted)
 
     async def page(
@@ -83,7 +81,7 @@ class SearchStore(SqlStore):
         )
         async with self._database.connection() as connection, _snapshot_transaction(connection):
             rows = await _read_several(connection, await search.find_ids(connection))
-        return await self._shown_to(reader, [_notification_from_row(row, [], reader) for row in rows])
+        return await self._shown_to(reader, rows, [])
 
     async def by_subject(self, search: SubjectSearch, reader: Principal) -> SubjectMatches:
         """Search the next part of the history for notifications whose subjects contain all words.
@@ -110,15 +108,23 @@ class SearchStore(SqlStore):
         ):
             return await look_up(connection, wanted, sandbox=sandbox)
 
-    async def _shown_to(self, reader: Principal | None, found: Sequence[Notification]) -> list[Notification]:
-        with_text = [one.id for one in found if _without_text(one) != one]
+    async def _shown_to(
+        self, reader: Principal | None, rows: Sequence[asyncpg.Record], timeline: list[TimelineEvent]
+    ) -> list[Notification]:
+        """The notifications in `rows` as `reader` sees them. Only a single one has a `timeline`."""
+        found = [_notification_from_row(row, timeline, reader) for row in rows]
+        masked = {
+            one.id: _without_text(one, subject_is_text=row["subject_is_text"])
+            for one, row in zip(found, rows, strict=True)
+        }
+        with_text = [one.id for one in found if masked[one.id] != one]
         readable = await find_readable(self._database, reader, with_text) if reader else set()
-        return [one if one.id in readable else _without_text(one) for one in found]
+        return [one if one.id in readable else masked[one.id] for one in found]
 
 
-def _without_text(found: Notification) -> Notification:
-    """The subject of a text message is its text, and errors quote variables."""
-    subject = HIDDEN if found.subject and found.channel is Channel.SMS else found.subject
+def _without_text(found: Notification, *, subject_is_text: bool) -> Notification:
+    """The notification with dots for a subject that is part of the text, and for values that errors quote."""
+    subject = HIDDEN if found.subject and subject_is_text else found.subject
     timeline = [
         replace(one, detail=one.detail and detail_without_text(one.detail, one.reason))
         for one in found.timeline
@@ -221,7 +227,8 @@ def _shown_sql(row: str) -> str:
         select decision ->> 2
         from events e, jsonb_array_elements({WHOLE_TRACE.format(event="e", row=row)}) as decision
         where e.notification_id = {row}.id and decision ->> 0 = 'subject' order by e.attempt desc limit 1
-    ) as subject
+    ) as subject,
+    {SUBJECT_IS_TEXT} as subject_is_text
     """
 
 

@@ -17,6 +17,7 @@ from tidings.contracts.subjects import SubjectSearch
 from tidings.contracts.texts import may_read_text
 from tidings.gateway.access.merges.store import read_other_ids
 from tidings.gateway.history.search.search import NotificationSearch
+from tidings.gateway.history.texts import SUBJECT_IS_TEXT
 from tidings.kit.errors import invalid_field
 from tidings.kit.postgres.database import Connection
 from tidings.kit.security.auth import Principal
@@ -66,7 +67,7 @@ async def find_subjects(
         most = MAX_READ
         source = _ALL
         searched = before or _LAST
-    statement = _FIND.format(source=source, most=most, limit=limit)
+    statement = _FIND.format(source=source, most=most, limit=limit, subject_is_text=SUBJECT_IS_TEXT)
     words = sorted(_split_search_words(text), key=len, reverse=True)  # a long word rules out most subjects
     only_of = None if may_read_text(reader, sent_by=None) else reader.owner
     rows = await connection.fetch(statement, searched, [_word_pattern(word) for word in words], only_of)
@@ -121,14 +122,14 @@ select id, (
 ) as subject
 from unnest($1::uuid[]) as page (id) order by id desc
 """  # noqa: S608 - the same
-# The last row that was read is always returned, because the next request continues there. A text message
+# The last row that was read is always returned, because the next request continues there. A subject
 # that the reader may not read never fits: even the cursor would tell whether a guessed word is in it.
 _FIND = """
 select id, coalesce(bool_or(fits), false) as fits, bool_or(place = {most}) as is_last
 from (
     select id,
         case when subject ~ all($2::text[]) then $3::text is null or (
-            select channel <> 'sms' or owner = $3 or broadcast_of(n.id) is not null
+            select not {subject_is_text} or owner = $3 or broadcast_of(n.id) is not null
             from notifications n where n.id = newest.id
         ) end as fits,
         row_number() over (order by id desc rows unbounded preceding) as place

@@ -157,7 +157,7 @@ def _without_text(notification: RecurringNotification) -> RecurringNotification:
         headers=dict.fromkeys(notification.email.headers, HIDDEN),
         attachments=[replace(one, url=HIDDEN) for one in notification.email.attachments],
     )
-    content = notification.content and content_without_text(notification.content)
+    content = notification.content and content_without_text(notification.content, notification.category)
     variables = variables_without_text(notification.variables)
     return replace(notification, variables=variables, content=content, email=email)
 
