@@ -11,6 +11,7 @@ from litestar.params import FromPath, FromQuery
 from litestar.response import Redirect
 
 from tidings.console.access.forms import (
+    FIRST_ROLE,
     SMTP_FIELDS,
     form_of_key,
     new_key_in,
@@ -75,7 +76,7 @@ async def access(
 async def ask_for_key(context: SignedIn) -> Response[str]:
     """The form for a new key."""
     context.require(Scope.API_KEYS_WRITE)
-    typed = Form({"may": ["viewer"], "mode": ["test" if context.session.sandbox else "live"]})
+    typed = Form({"may": [FIRST_ROLE], "mode": ["test" if context.session.sandbox else "live"]})
     return await _render_new_key_form(context, typed)
 
 

@@ -9,9 +9,11 @@ import msgspec
 from tidings.console.layout import datetimes
 from tidings.console.layout.forms import Form, state_of
 from tidings.contracts.keys import ApiKey, ApiKeyPatch, NewApiKey
-from tidings.contracts.scopes import ROLE_SCOPES, Role, Scope
+from tidings.contracts.scopes import Role, Scope
 
 SMTP_FIELDS: Final = ("smtp_category", "smtp_priority", "smtp_confidential")
+FIRST_ROLE: Final = Role.VIEWER
+"""The role with which the form for a new key begins."""
 _ADDABLE: Final = frozenset({Scope.CONTENT_READ})
 """Scopes that a key can have besides those of its role."""
 
@@ -22,7 +24,8 @@ def new_key_in(form: Form, zone: ZoneInfo) -> NewApiKey:
     Raises:
         ValueError, msgspec.ValidationError: a field is missing or invalid.
     """
-    fields = _shared_fields(form, zone, shown_scopes=()) | {"mode": form.text("mode") or "live"}
+    fields = _shared_fields(form, zone) | _permission_fields(form, FIRST_ROLE, ())
+    fields["mode"] = form.text("mode") or "live"
     fields |= {name: form.text(name) for name in SMTP_FIELDS if form.text(name)}
     fields["smtp_confidential"] = "smtp_confidential" in fields
     return msgspec.convert(fields, NewApiKey)
@@ -34,7 +37,7 @@ def patch_in(form: Form, key: ApiKey, zone: ZoneInfo) -> ApiKeyPatch:
     Raises:
         ValueError, msgspec.ValidationError: a field is missing or invalid.
     """
-    fields = _shared_fields(form, zone, shown_scopes=key.scopes)
+    fields = _shared_fields(form, zone) | _permission_fields(form, key.role, key.scopes)
     # The form shows no seconds, so its time would shorten the key's.
     if form.text("until") == datetimes.minutes(key.expires_at, zone):
         del fields["expires_at"]
@@ -64,31 +67,30 @@ def without_use(key: ApiKey) -> ApiKey:
     return msgspec.structs.replace(key, last_used_at=None)
 
 
-def _shared_fields(form: Form, zone: ZoneInfo, *, shown_scopes: Collection[str]) -> dict[str, Any]:
+def _shared_fields(form: Form, zone: ZoneInfo) -> dict[str, Any]:
     fields: dict[str, Any] = {"name": form.text("name").strip()}
     if not fields["name"]:
         raise ValueError("Enter a name for the key")
-    if form.text("may") == "scopes":
-        fields["scopes"] = form.texts("scope")
-        if not fields["scopes"]:
-            raise ValueError("Select at least one scope")
-    else:
-        fields["role"] = Role(form.text("may"))
-        selected = set(form.texts("scope"))
-        _check_scopes_fit_role(fields["role"], selected - _ADDABLE, set(shown_scopes) - _ADDABLE)
-        if selected & _ADDABLE and fields["role"] is not Role.ADMIN:
-            fields["scopes"] = sorted(_ADDABLE)
     senders = [*filter(None, [form.text("sender")]), *form.texts("senders")]
     fields["senders"] = list(dict.fromkeys(senders)) or None
     fields["expires_at"] = datetimes.typed(form.text("until"), zone) if form.text("until") else None
     return fields
 
 
-def _check_scopes_fit_role(role: Role, selected: set[str], shown: set[str]) -> None:
-    """Reject a change to the checkboxes that the role would undo. The form began with those in `shown`."""
-    granted = set(Scope) if role is Role.ADMIN else ROLE_SCOPES[role]
-    remedy = "Choose “Selected scopes” or another role"
-    if added := sorted(one for one in selected - shown if one not in granted):
-        raise ValueError(f"The role {role} does not include {', '.join(added)}. {remedy}")
-    if removed := sorted(one for one in shown - selected if one in granted):
-        raise ValueError(f"The role {role} always includes {', '.join(removed)}. {remedy}")
+def _permission_fields(form: Form, shown_role: str | None, shown_scopes: Collection[str]) -> dict[str, Any]:
+    """The role or the scopes, whichever the person has changed since the form showed the given ones."""
+    choice = form.text("may")
+    selected = set(form.texts("scope"))
+    has_own_scopes = selected - _ADDABLE not in (set(), set(shown_scopes) - _ADDABLE)
+    if choice == "scopes" or (has_own_scopes and choice == shown_role):
+        if not selected:
+            raise ValueError("Select at least one scope")
+        return {"scopes": form.texts("scope")}
+    role = Role(choice)
+    if has_own_scopes:
+        raise ValueError(
+            f"You have chosen both the role {role} and scopes. Choose “Selected scopes”, or clear the scopes"
+        )
+    if selected & _ADDABLE and role is not Role.ADMIN:
+        return {"role": role, "scopes": sorted(_ADDABLE)}
+    return {"role": role}

@@ -309,6 +309,16 @@ document.addEventListener("input", ({ target }) => {
   if (target.name === "start" && start.value === "now") time.value = "";
 });
 
+// An API key has either a role or scopes, so the form only shows the latest choice.
+document.addEventListener("input", ({ target }) => {
+  const scopes = target.form?.querySelector("#scopes");
+  if (!scopes) return;
+  if (scopes.contains(target)) target.form.elements.may.value = "scopes";
+  if (target.name !== "may") return;
+  if (target.value === "scopes") scopes.open = true;
+  else for (const box of scopes.querySelectorAll("input")) box.checked = false;
+});
+
 /** Start what a part of the page needs: `data-live` forms send themselves (with the button that a field names in
     `data-press`), `data-goes-on` ones immediately, `data-frame` forms fill a frame, `data-every` and `data-events`
     regions are refreshed, and `data-load` loads slow parts later. */
