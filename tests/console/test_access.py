@@ -13,6 +13,7 @@ from tidings.console.layout.words import ROLES, SCOPES
 from tidings.contracts.callbacks import NewCallbackEndpoint
 from tidings.contracts.keys import ApiKeyPatch, NewApiKey
 from tidings.contracts.scopes import Role, Scope
+from tidings.contracts.users import NewUser
 from tidings.kit.ids import now
 
 
@@ -98,31 +99,68 @@ async def test_editing_an_api_key(page, tidings, check):
     await check()
 
 
-async def test_role_does_not_silently_undo_a_selected_scope(page, tidings):
-    """Both forms name the scope and save nothing. Another role needs no change to the checkboxes."""
-    key = await tidings.api_keys.create(NewApiKey(name="shop", role=Role.DEVELOPER))
-    edit = f"/access/{key.id}/edit"
-    for path, button, scope, fault in (
-        ("/access/new", "Create key", "users:write", "viewer does not include users:write"),
-        (edit, "Save key", "users:write", "developer always includes users:write"),
-        (edit, "Save key", "audit-log:read", "developer does not include audit-log:read"),
-    ):
-        await page.goto(path)
-        await page.get_by_label("Name", exact=True).fill("renamed")
+@pytest.mark.parametrize("has_scripts", [True, False])
+async def test_key_gets_the_ticked_scopes(page, plain_page, tidings, has_scripts):
+    """If the role is left alone, a new or a changed key gets exactly the ticked scopes."""
+    page = page if has_scripts else plain_page
+    await page.goto("/access/new")
+    await page.get_by_label("Name", exact=True).fill("designer")
+    await page.get_by_text("Select scopes").click()
+    await page.get_by_label("templates:read").check()
+    assert await page.get_by_role("radio", name="Selected scopes").is_checked() == has_scripts
+    await page.get_by_role("button", name="Create key").click()
+    await page.get_by_role("link", name="Permissions of this key").click()
+    await page.get_by_role("link", name="Edit key").wait_for()
+    key = await tidings.api_keys.read(UUID(page.url.rpartition("/")[2]))
+    assert (key.role, key.scopes) == (None, ["templates:read"])
+    for role in (Role.DEVELOPER, Role.ADMIN):
+        key = await tidings.api_keys.create(NewApiKey(name="shop", role=role))
+        await page.goto(f"/access/{key.id}/edit")
         await page.get_by_text("Select scopes").click()
-        await page.get_by_label(scope).click()
-        await page.get_by_role("button", name=button).click()
-        await page.get_by_role("alert").filter(has_text=fault).wait_for()
-    assert (await tidings.api_keys.read(key.id)).name == "shop"
-    await page.get_by_role("radio", name="Selected scopes").check()
+        await page.get_by_label("users:write").click()
+        await page.get_by_role("button", name="Save key").click()
+        await page.get_by_role("link", name="Edit key").wait_for()
+        saved = await tidings.api_keys.read(key.id)
+        assert (saved.role, set(saved.scopes)) == (None, (set(key.scopes) - {"*"}) ^ {"users:write"})
+
+
+@pytest.mark.parametrize("has_scripts", [True, False])
+async def test_role_after_ticked_scopes(page, plain_page, tidings, has_scripts):
+    """Choosing a role clears the ticks. Without scripts, the form asks which of the two is meant."""
+    page = page if has_scripts else plain_page
+    key = await tidings.api_keys.create(NewApiKey(name="shop", scopes=[Scope.USERS_READ]))
+    await page.goto(f"/access/{key.id}/edit")
+    await page.get_by_label("templates:read").check()
+    await page.get_by_role("radio", name="Operator").check()
+    if not has_scripts:
+        await page.get_by_role("button", name="Save key").click()
+        await page.get_by_role("alert").filter(has_text="both the role operator and scopes").wait_for()
+        assert (await tidings.api_keys.read(key.id)).role is None
+        await page.get_by_text("Select scopes").click()
+        await page.get_by_label("templates:read").uncheck()
+    assert not await page.get_by_label("templates:read").is_checked()
     await page.get_by_role("button", name="Save key").click()
     await page.get_by_role("link", name="Edit key").wait_for()
-    assert set((await tidings.api_keys.read(key.id)).scopes) == {*key.scopes, "audit-log:read"}
-    await page.goto(edit)
-    await page.get_by_role("radio", name="Viewer").check()
-    await page.get_by_role("button", name="Save key").click()
-    await page.get_by_role("link", name="Edit key").wait_for()
-    assert (await tidings.api_keys.read(key.id)).role == "viewer"
+    assert (await tidings.api_keys.read(key.id)).role == "operator"
+
+
+@pytest.mark.parametrize(("role", "lacks_texts"), [(Role.OPERATOR, True), (Role.ADMIN, False)])
+async def test_export_says_what_it_leaves_out(stack, browser, tidings, role, lacks_texts):
+    """The page and the file say the same: what is left out for this colleague, and who can export it."""
+    user = await tidings.users.add(NewUser(email=f"{uuid4().hex}@example.com"))
+    key = await tidings.api_keys.create(NewApiKey(name="support", role=role))
+    async with await open_context(stack, browser) as context:
+        page = await context.new_page()
+        await sign_in(page, key.key)
+        await page.goto(f"/people/{user.id}/details")
+        card = page.locator("section.card").filter(has=page.get_by_role("link", name="Export data"))
+        shown = await card.get_by_role("listitem").all_inner_texts()
+        export = await (await page.request.get(f"/people/{user.id}/export")).json()
+    assert shown == [one.replace("`", "") for one in export["omissions"]]
+    assert (
+        "An admin can export them, and so can anyone with the scope content:read" in shown[0]
+    ) == lacks_texts
+    assert "No one can export them" in shown[-1]
 
 
 @pytest.mark.parametrize("is_later", [False, True])

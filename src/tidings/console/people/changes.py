@@ -25,6 +25,7 @@ from tidings.console.people.person import read_person
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import Weekday
 from tidings.contracts.users.erasures import NewErasure
+from tidings.contracts.users.omissions import list_omissions
 from tidings.contracts.users.preferences import QUIET_CHANNELS
 from tidings.kit.http.routes import Routes
 
@@ -110,7 +111,7 @@ async def change_details(user_id: PersonId, context: SignedIn) -> Response[Any]:
 
 @routes.get("/export")
 async def export(user_id: PersonId, context: SignedIn) -> Response[bytes]:
-    """All data about a person, as a file."""
+    """The data about a person as a file, which says what it leaves out."""
     found = await context.tidings.users.export(user_id)
     known = msgspec.json.format(msgspec.json.encode(found))
     headers = {**HEADERS, "Content-Disposition": f'attachment; filename="user-{user_id}.json"'}
@@ -191,6 +192,7 @@ async def _render_details_form(
         typed=typed,
         were=were,
         confirmed=form.texts("confirmed") if form else [],
+        omissions=list_omissions(context.may, sandbox=context.session.sandbox),
         tab="details",
         **values,
     )

@@ -121,7 +121,10 @@ async def test_user_export_contains_notifications(
     assert export["notifications"][:50] == [{**one, "expected_subject": None} for one in listed]
 
     headers = {"Authorization": f"Bearer {await add_key(admin, 'users:read')}"}
-    assert "notifications" not in (await gateway.get(path, headers=headers)).json()
+    partial = (await gateway.get(path, headers=headers)).json()
+    assert "notifications" not in partial
+    assert "`notifications:read` and `content:read`" in partial["omissions"][0]
+    assert partial["omissions"][1:] == export["omissions"]
 
 
 @pytest.mark.expensive
