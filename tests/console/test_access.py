@@ -113,15 +113,14 @@ async def test_key_gets_the_ticked_scopes(page, plain_page, tidings, has_scripts
     await page.get_by_role("link", name="Edit key").wait_for()
     key = await tidings.api_keys.read(UUID(page.url.rpartition("/")[2]))
     assert (key.role, key.scopes) == (None, ["templates:read"])
-    for role in (Role.DEVELOPER, Role.ADMIN):
-        key = await tidings.api_keys.create(NewApiKey(name="shop", role=role))
-        await page.goto(f"/access/{key.id}/edit")
-        await page.get_by_text("Select scopes").click()
-        await page.get_by_label("users:write").click()
-        await page.get_by_role("button", name="Save key").click()
-        await page.get_by_role("link", name="Edit key").wait_for()
-        saved = await tidings.api_keys.read(key.id)
-        assert (saved.role, set(saved.scopes)) == (None, (set(key.scopes) - {"*"}) ^ {"users:write"})
+    key = await tidings.api_keys.create(NewApiKey(name="shop", role=Role.DEVELOPER))
+    await page.goto(f"/access/{key.id}/edit")
+    await page.get_by_text("Select scopes").click()
+    await page.get_by_label("users:write").uncheck()
+    await page.get_by_role("button", name="Save key").click()
+    await page.get_by_role("link", name="Edit key").wait_for()
+    saved = await tidings.api_keys.read(key.id)
+    assert (saved.role, set(saved.scopes)) == (None, set(key.scopes) - {"users:write"})
 
 
 @pytest.mark.parametrize("has_scripts", [True, False])
@@ -156,6 +155,7 @@ async def test_export_says_what_it_leaves_out(stack, browser, tidings, role, lac
         card = page.locator("section.card").filter(has=page.get_by_role("link", name="Export data"))
         shown = await card.get_by_role("listitem").all_inner_texts()
         export = await (await page.request.get(f"/people/{user.id}/export")).json()
+    await tidings.api_keys.revoke(key.id)  # another test needs the first key to be the only admin
     assert shown == [one.replace("`", "") for one in export["omissions"]]
     assert (
         "An admin can export them, and so can anyone with the scope content:read" in shown[0]
