@@ -37,7 +37,7 @@ def browser(endpoint: str = "https://push.example.com/1", **keys: str) -> dict[s
         ({"time_zone": "Europe/Atlantis"}, "$.time_zone"),
         ({"time_zone": "Europe"}, "$.time_zone"),
         ({"time_zone": "../../etc/passwd"}, "$.time_zone"),
-        ({"time_zone": ""}, "$.time_zone"),
+        ({"time_zone": " "}, "$.time_zone"),
         ({"locale": "english please"}, "$.locale"),
         ({"locale": "xx-YY"}, "$.locale"),
         ({"name": "nul\0"}, "$.name"),

@@ -7,9 +7,11 @@ import msgspec
 
 from tidings.contracts.audiences import MAX_CHANGES, MemberChanges
 from tidings.contracts.base import LONGEST_TAG, is_slug
-from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
+from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.definitions import AddressKind
+from tidings.contracts.profiles import NULL_IF_BLANK, find_phone_to_leave_out, warn_of_unusable_phone
 from tidings.contracts.users import Identification, NewUser, UserPatch
+from tidings.contracts.warnings import RequestWarning
 from tidings.kit.errors import FieldFault, FixableValueError, invalid_field, invalid_fields
 from tidings.kit.formats.language_tags import known_tag
 from tidings.kit.formats.wall_clock import UNKNOWN_ZONE, zone_named
@@ -24,24 +26,30 @@ DOMAIN = f"split_part(users.{_WITH_DOMAIN.name}, '@', 2)"
 
 
 def checked_user[Person: NewUser | UserPatch](person: Person, phones: PhoneNumbers) -> Person:
-    """A user, or changes to one, with addresses and locale in their normal form.
+    """A user, or changes to one, with addresses and locale in their normal form, and null for blank fields.
 
     Raises:
         Unprocessable: names each invalid field.
     """
-    fitted, faults = fit_user(person, phones)
+    fitted, faults = fit_user(_without_blanks(person), phones)
     refuse(faults)
     return fitted
 
 
-def checked_identification(patch: Identification, phones: PhoneNumbers) -> Identification:
-    """Like `checked_user`, for `identify`. An empty address, as from a blank form field, means null.
+def checked_identification(
+    patch: Identification, phones: PhoneNumbers, *, omitted: msgspec.UnsetType | None = msgspec.UNSET
+) -> tuple[Identification, list[RequestWarning]]:
+    """Like `checked_user`, for `identify`. An unusable phone number becomes `omitted`, with a warning.
 
     Raises:
         Unprocessable: names each invalid field.
     """
-    cleared = {name: None for name in SINGLE_FIELDS if getattr(patch, name) == ""}
-    return checked_user(msgspec.structs.replace(patch, **cleared), phones)
+    fitted, faults = fit_user(_without_blanks(patch), phones)
+    if why := find_phone_to_leave_out(fitted, faults):
+        rest = checked_user(msgspec.structs.replace(patch, phone=omitted), phones)
+        return rest, [warn_of_unusable_phone("$.phone", why)]
+    refuse(faults)
+    return fitted, []
 
 
 def fit_user[Person: NewUser | UserPatch](
@@ -161,6 +169,11 @@ def unstorable(struct: msgspec.Struct) -> list[FieldFault]:
     return [
         FieldFault(field=f"$.{name}", message=NO_NUL) for name, value in fields if value and _holds_nul(value)
     ]
+
+
+def _without_blanks[Person: NewUser | UserPatch](person: Person) -> Person:
+    blanks = {name: None for name in NULL_IF_BLANK if getattr(person, name) == ""}
+    return msgspec.structs.replace(person, **blanks)
 
 
 def _real_id(external_id: str) -> str:
