@@ -71,15 +71,25 @@ async def test_send_without_a_template(stack: Stack) -> None:
     assert (code, "Add the content" in shown) == (2, True)
 
 
-@pytest.mark.parametrize("more", [(), ("--wait",), ("--dry-run",), ("--fill-unsubscribe-url",)], ids=str)
+@pytest.mark.parametrize("more", [(), ("--wait",), ("--dry-run",)], ids=str)
 async def test_send_prints_warnings(stack: Stack, more: tuple[str, ...]) -> None:
-    """Warnings are printed, also before waiting and in a dry run. A tag that is filled in causes none."""
+    """Warnings are printed, also before waiting and in a dry run."""
     command = ("send", "--home", str(stack.home), "--user", stack.ready["user_id"], "--category", "general")
-    code, shown = await run_command(*command, "--subject", "News", "--text", "{{ unsubscribe_url }}", *more)
-    assert code == 0, shown
-    assert ("add --fill-unsubscribe-url (unfilled_unsubscribe_url)" in shown) is (
-        "--fill-unsubscribe-url" not in more
-    )
+    command += ("--subject", "News", "--text", "News", "--actor", str(new_id()))
+    code, shown = await run_command(*command, *more)
+    assert (code, "(unknown_actor)" in shown) == (0, True), shown
+
+
+async def test_send_asks_what_to_do_with_the_tag(stack: Stack) -> None:
+    """The error names both options, and each of them works."""
+    command = ("send", "--home", str(stack.home), "--user", stack.ready["user_id"], "--category", "general")
+    command += ("--subject", "News", "--text", "{{ unsubscribe_url }}")
+    code, refusal = await run_command(*command)
+    assert code == 1
+    for option in ("--fill-unsubscribe-url", "--no-fill-unsubscribe-url"):
+        assert f"add {option}" in refusal
+        code, shown = await run_command(*command, option)
+        assert code == 0, shown
 
 
 async def test_wait_prints_the_cause_of_a_delay() -> None:

@@ -264,3 +264,21 @@ def test_kept_headers_replace_no_options():
     options = through_django(comment(), email=given)["email"]
     assert options["headers"]["references"] == "<thread@x> <comment-2@shop.example>"
     assert (options["from_name"], options.get("from_name_for")) == ("Cy", None)
+
+
+@pytest.mark.parametrize(
+    ("subject", "fills"),
+    [("{{ unsubscribe_url }}", False), ("%7B%7BUnsubscribe%5FURL%7D%7D", False), ("Unsubscribe", None)],
+)
+def test_tags_are_sent_as_they_are(subject, fills):
+    """An email may quote a tag, which the gateway would refuse without a choice."""
+    django = through_django(EmailMessage(subject, "Hi", to=[ADA]))["content"]
+    smtp = through_smtp({"Subject": subject})["content"]
+    assert django.get("fill_unsubscribe_url") is smtp.get("fill_unsubscribe_url") is fills
+
+
+def test_django_can_ask_for_the_link():
+    """The option `content` decides about the tag."""
+    message = EmailMessage("Hi", "{{ unsubscribe_url }}", to=[ADA])
+    sent = through_django(message, content={"fill_unsubscribe_url": True})
+    assert sent["content"]["fill_unsubscribe_url"] is True

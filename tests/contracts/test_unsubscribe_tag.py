@@ -6,8 +6,9 @@ import pytest
 from tidings.contracts.base import UnfitText
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import INLINE, InlineContent, MessageContent
-from tidings.contracts.unsubscribe_tag import TAG, has_tag, tag_warnings, with_link
+from tidings.contracts.unsubscribe_tag import TAG, has_tag, link_length_warnings, tag_faults, with_link
 from tidings.gateway.sending.accept.inline_content import content_faults, content_for, edited_content
+from tidings.kit.errors import Unprocessable
 
 URL = "https://example.com/a&b/unsubscribe/" + "x" * 150
 
@@ -61,6 +62,14 @@ def test_edited_content_keeps_filling_in_the_tag(*, given: bool | None, fills: b
     assert edited.fill_unsubscribe_url is fills
 
 
+def test_edit_can_keep_a_raw_tag_but_not_add_one() -> None:
+    """Content that was accepted with the tag can still be edited. A new tag needs a choice."""
+    plain, tagged = (InlineContent(sms=INLINE[Channel.SMS].saying(text)) for text in ("News", TAG))
+    assert edited_content(tagged, content_for(tagged, None, Channel.SMS), Channel.SMS).sms.text == TAG
+    with pytest.raises(Unprocessable, match="would see"):
+        edited_content(tagged, content_for(plain, None, Channel.SMS), Channel.SMS)
+
+
 @pytest.mark.parametrize(
     "tag",
     [
@@ -78,21 +87,21 @@ def test_edited_content_keeps_filling_in_the_tag(*, given: bool | None, fills: b
         "%7b%7b%20unsubscribe%5Furl%20%7d%7d",
     ],
 )
-def test_warning_quotes_a_misspelt_tag(tag: str) -> None:
-    """The warning quotes only the tag, also beside a correct one."""
-    (warning,) = tag_warnings(asking(Channel.EMAIL, subject="News", html=f'{TAG} <a href="{tag}">'))
-    assert (warning.code, warning.message.split("`")[1]) == ("unfilled_unsubscribe_url", tag)
+def test_error_quotes_a_misspelt_tag(tag: str) -> None:
+    """The error quotes only the tag, also beside a correct one."""
+    (fault,) = tag_faults(asking(Channel.EMAIL, subject="News", html=f'{TAG} <a href="{tag}">'))
+    assert fault.message.split("`")[1] == tag
 
 
 def test_name_without_braces_is_not_a_tag() -> None:
     """A link of your own can contain the name."""
     text = f"https://example.com/?unsubscribe_url=1 {TAG}{TAG}"
-    assert not list(tag_warnings(asking(Channel.EMAIL, subject="News", text=text)))
+    assert not list(tag_faults(asking(Channel.EMAIL, subject="News", text=text)))
 
 
 @pytest.mark.parametrize(("parts", "warns"), [(1, True), (2, False)])
 def test_warning_if_the_link_may_not_fit(*, parts: int, warns: bool) -> None:
     """A text message that fits only without the link gets a warning."""
     content = asking(Channel.SMS, text=f"{'x' * 100} {TAG}", manner={"max_parts": parts})
-    found = [(one.code, one.field) for one in tag_warnings(content)]
+    found = [(one.code, one.field) for one in link_length_warnings(content)]
     assert found == [("unsubscribe_url_may_not_fit", "$.content.sms.text")] * warns

@@ -6,6 +6,7 @@ import smtplib
 from collections.abc import Iterator
 from email import message_from_bytes
 from email.policy import default
+from itertools import count
 from uuid import uuid4
 
 import asyncpg
@@ -24,6 +25,8 @@ from tidings_client.django.outbox import send_waiting
 
 pytestmark = pytest.mark.journey
 RESET = "https://shop.example/own/reset/MQ/cz0abc-0123456789abcdef0123456789abcdef/"
+UNUSED_LIMITS = count(3)
+"""A process logs each warning once an hour, so each test needs one with a number of its own."""
 both_backends = pytest.mark.parametrize("backend", [EmailBackend, OutboxEmailBackend])
 
 
@@ -315,7 +318,10 @@ async def test_text_that_is_not_an_address(site: Site) -> None:
 @pytest.mark.parametrize("names", [["ada"], ["ada", "bob"]])
 async def test_warnings_are_logged_once(site: Site, backend, names, caplog) -> None:
     """A warning shows in the application's log, however many emails have it."""
-    misspelt_tag, to = "{{ unsubscribe_url|" + uuid4().hex[:8] + " }}", addresses(*names)
+    parts = next(UNUSED_LIMITS)
+    sms = {"text": "x" * (153 * parts - 50) + "{{ unsubscribe_url }}", "manner": {"max_parts": parts}}
+    message = EmailMessage("Hi", "Hi", to=addresses(*names))
+    message.tidings = {"channel": "email", "content": {"sms": sms, "fill_unsubscribe_url": True}}
     for _ in range(2):
-        assert await site.send(backend, EmailMessage("Hi", misspelt_tag, to=to)) == 1
-    assert caplog.text.count(misspelt_tag) == 1
+        assert await site.send(backend, message) == 1
+    assert caplog.text.count(f"The limit is {parts}") == 1

@@ -73,7 +73,8 @@ class InlineContent(Incoming, ByChannel, frozen=True, kw_only=True, omit_default
     fill_unsubscribe_url: Annotated[
         bool | None,
         msgspec.Meta(
-            description="Replace exactly `{{ unsubscribe_url }}` with the recipient's link, on every channel"
+            description="Whether to replace exactly `{{ unsubscribe_url }}` with the recipient's link, on "
+            "every channel. Required if a text has that tag. In a broadcast, the default is true"
         ),
     ] = None
 

@@ -12,11 +12,13 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import InlineContent, MessageContent
 from tidings.contracts.inline_parts import as_inline
 from tidings.contracts.warnings import RequestWarning
-from tidings.kit.errors import suggest
+from tidings.kit.errors import FieldFault, suggest
 
 TAG: Final = "{{ unsubscribe_url }}"
-_FILL: Final = suggest("content.fill_unsubscribe_url", "true", "set `content.fill_unsubscribe_url`")
-"""The advice in a warning about a tag that the request does not ask to fill in."""
+KEEP_TAGS: Final = suggest(
+    "content.fill_unsubscribe_url", "false", "set `content.fill_unsubscribe_url` to false"
+)
+_FILL: Final = suggest("content.fill_unsubscribe_url", "true", "set `content.fill_unsubscribe_url` to true")
 LINK_CHARS: Final = 150
 """The length of a long link. Only the worker knows the real one."""
 
@@ -71,24 +73,36 @@ def has_tag(content: InlineContent, channel: Channel) -> bool:
     return any(TAG in text for _, text in _walk_texts(msgspec.to_builtins(content.on(channel)), ""))
 
 
-def tag_warnings(content: InlineContent) -> Iterator[RequestWarning]:
-    """A warning for each field in which a tag does not become a working link, or the link may not fit."""
+def mentions_tag(content: InlineContent | MessageContent) -> bool:
+    """Whether any text contains the tag, however it is spelt."""
+    return any(any(_find_tags(text)) for _, text in _walk_texts(msgspec.to_builtins(content), ""))
+
+
+def tag_faults(content: InlineContent) -> Iterator[FieldFault]:
+    """An error for each field in which a recipient would see a tag, unless the request asks for that.
+
+    No default is safe: a text can quote the words of a stranger, who could put the tag into their own link.
+    """
+    if content.fill_unsubscribe_url is False:
+        return
+    remedies = (KEEP_TAGS,) if content.fill_unsubscribe_url else (_FILL, KEEP_TAGS)
     for field, text in _walk_texts(msgspec.to_builtins(content), "$.content"):
         tags = list(_find_tags(text))
         if misspelt := next((tag for tag in tags if tag != TAG), None):
             message = f"`{misspelt}` does not become a working link. Write exactly `{TAG}`"
             message += "" if content.fill_unsubscribe_url else f", and {_FILL}"
         elif tags and not content.fill_unsubscribe_url:
-            message = f"`{TAG}` is sent unchanged. To replace it with the recipient's link, {_FILL}"
+            message = f"The recipient would see `{TAG}` unchanged. To replace it with their link, {_FILL}"
         else:
             continue
-        remedies = () if content.fill_unsubscribe_url else (_FILL,)
-        yield RequestWarning(code="unfilled_unsubscribe_url", field=field, message=message, remedies=remedies)
-    if content.fill_unsubscribe_url:
-        yield from _length_warnings(content)
+        message += f". To send it as it is, {KEEP_TAGS}"
+        yield FieldFault(field=field, message=message, remedies=remedies)
 
 
-def _length_warnings(content: InlineContent) -> Iterator[RequestWarning]:
+def link_length_warnings(content: InlineContent) -> Iterator[RequestWarning]:
+    """A warning for each field that may be too long once the link is filled in."""
+    if not content.fill_unsubscribe_url:
+        return
     link = "https://example.com/".ljust(LINK_CHARS, "x")
     for channel in Channel:
         if has_tag(content, channel):

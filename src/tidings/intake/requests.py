@@ -21,6 +21,7 @@ from tidings.contracts.email import (
     NewAttachment,
 )
 from tidings.contracts.keys import ApiKey
+from tidings.contracts.unsubscribe_tag import mentions_tag
 from tidings.intake.headers import (
     DEFAULT_CATEGORY,
     FROM_HEADER,
@@ -77,11 +78,15 @@ class ReadEmail:
             email = msgspec.structs.replace(email, sender=sender, headers=headers)
         elif not email.reply_to and self.sender is not None and self.sender.public:
             email = msgspec.structs.replace(email, reply_to=self.sender.address)
+        content = self.defaults.content
+        if content and mentions_tag(content):  # Other emails omit the field, as stored fingerprints do.
+            content = msgspec.structs.replace(content, fill_unsubscribe_url=False)
         return NewBatch(
             all_or_nothing=True,
             defaults=msgspec.structs.replace(
                 self.defaults,
                 confidential=(key and key.smtp_confidential) or self.defaults.confidential,
+                content=content,
                 email=email,
                 category=self.defaults.category or (key and key.smtp_category) or DEFAULT_CATEGORY,
                 priority=self.defaults.priority or (key and key.smtp_priority),

@@ -30,17 +30,23 @@ def logged(caplog: pytest.LogCaptureFixture) -> list[str]:
     return [one.getMessage() for one in caplog.records if one.name == "tidings_client"]
 
 
+def too_long_with_link(parts: int) -> dict[str, object]:
+    sms = {"text": "x" * (153 * parts - 50) + "{{ unsubscribe_url }}", "manner": {"max_parts": parts}}
+    return {"channel": "email", "content": {"sms": sms, "fill_unsubscribe_url": True}}
+
+
 async def test_warnings_are_logged(client: AsyncTidings, caplog) -> None:
     """A correct request logs nothing. A warning is logged once, for a send and for a batch."""
     await client.send(fresh_address(), **HELLO, category="transactional")
     assert not logged(caplog)
-    # A process logs each message once an hour, so these quote a tag of their own.
-    single, in_batch = ("{{ unsubscribe_url|" + uuid4().hex[:8] + " }}" for _ in range(2))
+    # A process logs each message once an hour, so these have limits of their own.
+    single, in_batch = (too_long_with_link(parts) for parts in (1, 2))
     for _ in range(2):
-        await client.send(fresh_address(), subject="Hi", text=single, category="general")
-        await client.send_many([{"to": fresh_address()}], subject="Hi", text=in_batch, category="general")
-    for line, tag in zip(logged(caplog), (single, in_batch), strict=True):
-        assert f"unfilled_unsubscribe_url at $.content.email.text: `{tag}`" in line
+        await client.send(fresh_address(), **HELLO, **single, category="general")
+        await client.send_many([{"to": fresh_address()}], **HELLO, **in_batch, category="general")
+    for line, parts in zip(logged(caplog), (1, 2), strict=True):
+        assert "unsubscribe_url_may_not_fit at $.content.sms.text" in line
+        assert f"The limit is {parts}" in line
 
 
 async def test_rejected_notifications_are_logged(client: AsyncTidings, caplog) -> None:

@@ -125,7 +125,7 @@ def _addressed_fields(
     fallback: Channel | None,
     fallback_after: int | None,
     fallback_unless: Reached | None,
-    fill_unsubscribe_url: bool,
+    fill_unsubscribe_url: bool | None,
     **rest: Any,  # noqa: ANN401 - click's options
 ) -> dict[str, Any]:
     """The fields of a notification that is not a broadcast."""
@@ -137,8 +137,10 @@ def _addressed_fields(
         channel = Channel.EMAIL
     fields = notification_fields(others, channel=channel, **rest)
     fields["to"] = people[0] if len(people) == 1 else people or None
-    if fields["content"] is not None and fill_unsubscribe_url:
-        fields["content"] = msgspec.structs.replace(fields["content"], fill_unsubscribe_url=True)
+    if fields["content"] is not None:
+        fields["content"] = msgspec.structs.replace(
+            fields["content"], fill_unsubscribe_url=fill_unsubscribe_url
+        )
     return fields | {
         "also": list(also) or None,
         "fallback": _build_fallback(fallback, fallback_after, fallback_unless),
@@ -221,9 +223,9 @@ _RECIPIENT = [
 ]
 _PERSONAL_CONTENT = [
     click.option(
-        "--fill-unsubscribe-url",
-        is_flag=True,
-        help="Replace {{ unsubscribe_url }} in that content with the recipient's link.",
+        "--fill-unsubscribe-url/--no-fill-unsubscribe-url",
+        default=None,
+        help="Replace {{ unsubscribe_url }} in that content with the recipient's link, or send it unchanged.",
     ),
     click.option(
         "--confidential/--not-confidential",

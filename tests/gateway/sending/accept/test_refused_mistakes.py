@@ -11,7 +11,20 @@ from tidings.kit.ids import new_id
 
 BATCH = f"{PATH}/batch"
 TEXT = {"template_id": None, "variables": None, "content": {"email": {"subject": "News", "text": "News"}}}
+
+
+def tagged(text, **fields):
+    content = {"email": {"subject": "News", "text": text}, **fields}
+    return TEXT | {"category": "marketing", "content": content}
+
+
 MISTAKES = {
+    "raw tag": (tagged("{{ unsubscribe_url }}"), "unfilled_tag", "$.content.email.text"),
+    "misspelt tag": (
+        tagged("{{unsubscribe_url}}", fill_unsubscribe_url=True),
+        "unfilled_tag",
+        "$.content.email.text",
+    ),
     "no category": (TEXT, "missing_category", "$.category"),
     "misspelt category": (TEXT | {"category": "marketting"}, "unknown_category", "$.category"),
     "category of the template": ({"template_id": "misspelt"}, "unknown_category", "$.template_id"),

@@ -10,7 +10,7 @@ from tidings.kit.ids import new_id
 
 SEND = "/v1/notifications"
 TAG = "{{ unsubscribe_url }}"
-UNFILLED = [("unfilled_unsubscribe_url", "$.content.email.html")]
+TOO_LONG = {"text": f"{'x' * 100} {TAG}", "manner": {"max_parts": 1}}
 
 
 def content(html: str, **fields: object) -> dict[str, object]:
@@ -19,10 +19,12 @@ def content(html: str, **fields: object) -> dict[str, object]:
 
 CASES = {
     "no mistake": (content("News"), []),
-    "tag": (content(TAG), UNFILLED),
     "filled tag": (content(TAG, fill_unsubscribe_url=True), []),
-    "tag without spaces": (content("{{unsubscribe_url}}", fill_unsubscribe_url=True), UNFILLED),
-    "encoded tag": (content("%7B%7B%20unsubscribe_url%20%7D%7D", fill_unsubscribe_url=True), UNFILLED),
+    "kept tag": (content(TAG, fill_unsubscribe_url=False), []),
+    "long link": (
+        content("News", sms=TOO_LONG, fill_unsubscribe_url=True),
+        [("unsubscribe_url_may_not_fit", "$.content.sms.text")],
+    ),
 }
 
 
@@ -63,8 +65,8 @@ async def test_address_in_a_field_that_outlasts_an_erasure(gateway, new_body, fi
 
 async def test_new_schedule_has_warnings(gateway: httpx.AsyncClient, user_id: str) -> None:
     """Their fields are within its notification."""
-    notification = {"channel": "email", "user_id": user_id, **content(TAG)}
+    notification = {"channel": "email", "user_id": user_id, **CASES["long link"][0]}
     schedule = {"rrule": "FREQ=DAILY", "start_at_local": wall(days=1), "notification": notification}
     response = await gateway.post("/v1/schedules", json=schedule | {"time_zone": "UTC"})
     (warning,) = response.json()["warnings"]
-    assert warning["field"] == "$.notification.content.email.html"
+    assert warning["field"] == "$.notification.content.sms.text"

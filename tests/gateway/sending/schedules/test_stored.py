@@ -74,3 +74,18 @@ async def test_stored_time_without_offset(gateway, upgraded, overdue, read, worl
         (await gateway.post(f"/v1/schedules/{schedule_id}/{action}")).raise_for_status()
     await overdue(schedule_id, hours=1)
     assert (await read(schedule_id))["made"] == 1
+
+
+async def test_raw_tag_only_stops_a_new_schedule(gateway, upgraded, overdue, read):
+    """The stored one sends, and its notification can be sent again."""
+    content = {"email": {"subject": "Hours", "text": "{{ unsubscribe_url }}"}}
+    schedule_id = await upgraded(content=content)
+    await overdue(schedule_id, hours=1)
+    (made,) = await made_by(gateway, schedule_id)
+    (await gateway.post(f"/v1/notifications/{made['id']}/repeat", json={})).raise_for_status()
+
+    stored = await read(schedule_id)
+    new = {name: stored[name] for name in ("rrule", "start_at_local", "notification")}
+    refusal = (await gateway.post("/v1/schedules", json=new | {"time_zone": "UTC"})).json()
+    assert refusal["code"] == "unfilled_tag"
+    assert refusal["errors"][0]["field"] == "$.notification.content.email.text"

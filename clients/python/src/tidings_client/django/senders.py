@@ -1,6 +1,7 @@
 """Selects the sender of a message by its `from_email`."""
 
 import logging
+import re
 from email.utils import getaddresses
 from time import monotonic
 from typing import Final, cast
@@ -24,6 +25,9 @@ KEPT_SECONDS: Final = 60.0
 MAX_KEPT: Final = 1_000
 """A limit, because forms may use the addresses of visitors as `from_email`."""
 
+_TAG_NAME: Final = re.compile(r"unsubscribe.{0,5}url", re.IGNORECASE)
+"""The name in `{{ unsubscribe_url }}`, in every spelling that the gateway takes for that tag."""
+
 _log = logging.getLogger("tidings_client")
 
 
@@ -46,8 +50,16 @@ def with_from(notification: NewNotification, from_email: str) -> NewNotification
 
 
 def as_sent(notification: NewNotification) -> NewNotification:
-    """The notification without the notes, and without empty lists of shown addresses."""
+    """The notification without the notes, and without empty lists of shown addresses.
+
+    Its text is sent as it is, even if it quotes a tag, unless the option `content` says otherwise.
+    """
     plain = notification.copy()
+    content = plain.get("content") or {}
+    texts = (str(plain.get(name)) for name in ("subject", "text", "html"))
+    # Other emails omit the field, as stored fingerprints do.
+    if content.get("fill_unsubscribe_url") is None and any(map(_TAG_NAME.search, texts)):
+        plain["content"] = {**content, "fill_unsubscribe_url": False}
     options = plain.get("email", EmailOptions()).items()
     kept = {name: value for name, value in options if value or not name.startswith("shown_")}
     plain["email"] = cast("EmailOptions", kept)

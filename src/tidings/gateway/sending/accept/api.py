@@ -54,7 +54,7 @@ UNPROCESSABLE = (
     "`invalid_request`, `missing_request_id`, `missing_recipient`, `unknown_user`, `missing_category`, "
     "`unknown_category`, `unknown_sender`, `unknown_template`, `template_lacks_channel`, "
     "`archived_template`, `missing_variable`, `render_failed`, `invalid_variables`, "
-    "`time_without_offset`, `naive_time`, "
+    "`time_without_offset`, `unfilled_tag`, `naive_time`, "
     "`missing_time_zone`, `already_expired`, `expires_before_sending`, `too_far_ahead`, "
     "`repeated_channel`, `shared_address`, `expires_before_fallback`, `attachment_refused` or "
     "`idempotency_key_reused`: `errors` lists each invalid field"

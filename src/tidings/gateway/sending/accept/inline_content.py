@@ -7,8 +7,8 @@ import msgspec
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import InlineContent, MessageContent
 from tidings.contracts.notifications import NewNotification
-from tidings.contracts.unsubscribe_tag import part_with_link
-from tidings.kit.errors import FieldFault, invalid_fields
+from tidings.contracts.unsubscribe_tag import mentions_tag, part_with_link, tag_faults
+from tidings.kit.errors import FieldFault, Unprocessable, invalid_fields
 
 UNUSED_VARIABLES = FieldFault(
     field="$.variables",
@@ -32,17 +32,29 @@ def content_for(content: InlineContent, category: str, channel: Channel) -> Mess
 def edited_content(content: InlineContent, old: MessageContent, channel: Channel) -> MessageContent:
     """Validate edited `content`, and build the content that replaces `old` in a message.
 
-    `fill_unsubscribe_url` keeps its old value, unless it is given.
+    `fill_unsubscribe_url` keeps its old value, unless it is given. If `old` has no tag, that value was no
+    choice, so a new tag is refused as in a new request.
 
     Raises:
         Unprocessable: the new content could not be sent.
     """
-    if content.fill_unsubscribe_url is None:
+    if content.fill_unsubscribe_url is None and (old.fill_unsubscribe_url or mentions_tag(old)):
         content = msgspec.structs.replace(content, fill_unsubscribe_url=old.fill_unsubscribe_url)
     faults = list(content_faults(content, {channel: "$.channel"}))
     if faults:
         raise invalid_fields(faults)
+    check_unsubscribe_tags(content)
     return content_for(content, old.category, channel)
+
+
+def check_unsubscribe_tags(content: InlineContent) -> None:
+    """Refuse new content whose recipient would get a tag instead of the link to unsubscribe.
+
+    Raises:
+        Unprocessable: `unfilled_tag`.
+    """
+    if faults := list(tag_faults(content)):
+        raise Unprocessable(faults[0].message, code="unfilled_tag", errors=faults)
 
 
 def content_faults(content: InlineContent, channels: Mapping[Channel, str]) -> Iterator[FieldFault]:

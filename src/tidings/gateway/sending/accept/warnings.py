@@ -8,7 +8,7 @@ from tidings.contracts.codes import Channel, Reached
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.recipients import Recipient
 from tidings.contracts.results import Reaction
-from tidings.contracts.unsubscribe_tag import tag_warnings
+from tidings.contracts.unsubscribe_tag import link_length_warnings
 from tidings.contracts.users import Contact
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
@@ -37,7 +37,7 @@ def content_warnings(request: NewNotification) -> list[RequestWarning]:
     """The warnings that follow from a request alone. A retry gets them again, so they are not stored."""
     warnings = list(exposed_address_warnings(request))
     if request.content:
-        warnings += tag_warnings(request.content)
+        warnings += link_length_warnings(request.content)
     return warnings
 
 

@@ -7,16 +7,13 @@ import msgspec
 
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.templates import CompiledTemplate
-from tidings.contracts.unsubscribe_tag import TAG, tag_warnings
+from tidings.contracts.unsubscribe_tag import KEEP_TAGS, TAG
 from tidings.gateway.sending.broadcasts.warnings import LINK_TAG, without_hidden_links
-from tidings.kit.errors import FieldFault, Unprocessable, invalid_field, suggest
+from tidings.kit.errors import FieldFault, Unprocessable, invalid_field
 from tidings.rendering.lint.merge_tags import find_merge_tags
 from tidings.rendering.lint.source import collect_sources
 
 MAX_QUOTED: Final = 5
-_KEEP_TAGS: Final = suggest(
-    "content.fill_unsubscribe_url", "false", "set `content.fill_unsubscribe_url` to false"
-)
 _ANY_TAG: Final = re.compile(r"\{\{[^{}]{1,200}\}\}|\{%[^{}]{1,200}%\}")
 _PREFIXED_LINK: Final = re.compile(rf"(?i:(https?://(?:www\.)?|mailto:)){LINK_TAG.pattern}")
 
@@ -32,9 +29,6 @@ def check_tags(request: NewNotification, template: CompiledTemplate | None) -> N
         for source in collect_sources(template, channel):
             _check_link("$.template_id", source)
     elif request.content is not None and request.content.fill_unsubscribe_url:
-        for warning in tag_warnings(request.content):
-            if warning.code == "unfilled_unsubscribe_url":  # the tag is misspelt
-                raise invalid_field(warning.field, warning.message, code="unfilled_tag")
         for name, value in msgspec.to_builtins(request.content.on(channel)).items():
             field = f"$.content.{channel}.{name}"
             text = value if isinstance(value, str) else msgspec.json.encode(value).decode()
@@ -48,9 +42,9 @@ def _check_filled(field: str, text: str) -> None:
         message = (
             f"Recipients would see {', '.join(f'`{one}`' for one in tags[:MAX_QUOTED])} unchanged, because "
             f"only `{TAG}` is filled in without a template. Use a template, or remove the other tags. "
-            f"To send all tags as they are, {_KEEP_TAGS}"
+            f"To send all tags as they are, {KEEP_TAGS}"
         )
-        fault = FieldFault(field=field, message=message, remedies=(_KEEP_TAGS,))
+        fault = FieldFault(field=field, message=message, remedies=(KEEP_TAGS,))
         raise Unprocessable(message, code="unfilled_tag", errors=[fault])
 
 

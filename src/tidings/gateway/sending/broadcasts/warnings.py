@@ -16,7 +16,7 @@ from tidings.contracts.notifications import NewNotification
 from tidings.contracts.readings import FIRST_NAME
 from tidings.contracts.senders import DEFAULT_SENDER
 from tidings.contracts.templates import CompiledTemplate
-from tidings.contracts.unsubscribe_tag import TAG, tag_warnings
+from tidings.contracts.unsubscribe_tag import TAG, link_length_warnings
 from tidings.contracts.users import Category
 from tidings.contracts.warm_up import WarmUp
 from tidings.contracts.warnings import RequestWarning
@@ -54,7 +54,7 @@ def broadcast_warnings(
     request: NewNotification, template: CompiledTemplate | None, category: Category
 ) -> list[RequestWarning]:
     """The warnings about the notification of a broadcast. Reading a long template takes a while."""
-    found = [*tag_warnings(request.content)] if request.content else []
+    found = [*link_length_warnings(request.content)] if request.content else []
     if template is not None:
         found += _unset_variable_warnings(request, template)
     found += _empty_link_warnings(request, template)
