@@ -250,6 +250,11 @@ def test_control_characters_in_addresses_are_rejected(address: str) -> None:
     [
         (EmailParts(from_name="Bo", from_name_for="HELLO@shop.example"), "Bo"),
         (EmailParts(from_name="Bo", from_name_for="bo@example.com"), "Shop"),
+        (EmailParts(from_name="Bo", from_name_for="bo@SHOP.example"), "Bo"),
+        (EmailParts(from_name="Bo", from_name_for="bo@myshop.example"), "Shop"),
+        (EmailParts(from_name="Bo", from_name_for="bo@shop.example", key_senders=["shop"]), "Bo via Shop"),
+        (EmailParts(from_name="Bo", from_name_for="bo@shop.example", sender="shop"), "Shop"),
+        (EmailParts(from_name="Bo", from_name_for="hello@shop.example", sender="shop"), "Bo"),
         (EmailParts(from_name=" \n"), "Shop"),
         (EmailParts(from_name="Shop", key_senders=["shop"]), "Shop"),
         (EmailParts(from_name="Bo via Shop", key_senders=["shop"]), "Bo via Shop"),

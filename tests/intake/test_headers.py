@@ -169,3 +169,13 @@ def test_unencoded_headers(written, named, codec, subject):
     )
     names = email.content.email.subject, email.email.shown_to[0].name, email.email.attachments[0].filename
     assert names == (subject,) * 3
+
+
+def test_names_in_reply_to_do_not_change_the_key():
+    """The names are kept. The idempotency key is the one that is stored for an earlier attempt."""
+    email = read_email(
+        f'Message-ID: <1@x>\r\nReply-To: "Miller, Eve" <{B}>\r\n\r\n{{{{ unsubscribe_url }}}}'.encode()
+    )
+    batch = email.batch([A], None)
+    assert batch.defaults.email.reply_to == [f'"Miller, Eve" <{B}>']
+    assert batch.notifications[0]["request_id"] == "<1@x>/b32548d0781f02a39d77c7c2e2e27c1e"

@@ -148,6 +148,11 @@ def varied_messages(site_address: str) -> Iterator[EmailMessage]:
             (site_address, {"Message-ID": "no-brackets@x", "References": "<long.thread@x> " * 200}, []),
             (site_address, {"Idempotency-Key": "order-17"}, []),
             (
+                f"Billing <billing@{site_address.rpartition('@')[2]}>",
+                {"Reply-To": '"Miller, Eve" <eve@example.org>, =?utf-8?q?Zo=C3=AB?= <zoe@example.org>'},
+                [],
+            ),
+            (
                 site_address,
                 {"X-Tidings-Category": "marketing", "List-Unsubscribe": "<https://x.example>"},
                 [],
@@ -195,6 +200,9 @@ async def test_kept_headers_arrive_as_through_the_intake(site: Site, backend, su
     alert = arrived[0][0]
     assert (alert["From"].addresses[0].display_name, alert["References"]) == ("Bo Author", "<0@shop.example>")
     assert alert["List-Unsubscribe"] == "<https://shop.example/u/1>"
+    (bill,) = [one for one, _ in arrived if "Billing" in one["From"]]
+    assert bill["From"].addresses[0].addr_spec == site_address
+    assert [one.display_name for one in bill["Reply-To"].addresses] == ["Miller, Eve", "Zoë"]
 
 
 async def test_confidential_key_hides_emails_over_smtp(site: Site) -> None:

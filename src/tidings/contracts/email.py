@@ -61,6 +61,7 @@ FromName = Annotated[
 ]
 Mailbox = Annotated[str, Meta(max_length=MAX_MAILBOX_CHARS, examples=["Ada Lovelace <ada@example.com>"])]
 """An address, with or without a name."""
+_NAME_FOR: Final = "`from_name` applies only if the sender has this address or, without `sender`, its domain"
 PAGE_FIELDS: Final = ("html", "mjml", "markdown")
 """The fields of a template's email that can be the source of its HTML."""
 _Finished = Annotated[str, Meta(max_length=MAX_TEXT_CHARS)]
@@ -273,11 +274,7 @@ class EmailOptions(Incoming, frozen=True, kw_only=True):
     shown_cc: ShownAddresses = []
     # An unset field is not written, so the fingerprints of stored requests still match.
     from_name: FromName | UnsetType | None = UNSET
-    from_name_for: (
-        Annotated[Address, Meta(description="`from_name` applies only if the sender has this address")]
-        | UnsetType
-        | None
-    ) = UNSET
+    from_name_for: Annotated[Address, Meta(description=_NAME_FOR)] | UnsetType | None = UNSET
     from_: Mailbox | UnsetType | None = msgspec.field(default=UNSET, name="from")
 
 

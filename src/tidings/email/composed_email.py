@@ -14,7 +14,7 @@ from tidings.contracts.users.suppressions import SuppressionTerms
 from tidings.delivery.channel import OutboundMessage
 from tidings.delivery.outcome import Failed
 from tidings.email.senders.sender import EmailSender
-from tidings.kit.mail.addresses import NamedAddress
+from tidings.kit.mail.addresses import NamedAddress, domain_of
 
 LARGE_BYTES: Final = 256 * 1024
 """From this size on, the files of an email need reserved memory, and are encoded in another thread.
@@ -89,9 +89,21 @@ def from_of(outbound: OutboundEmail) -> NamedAddress:
     """The name and the address in From."""
     parts = outbound.message.email or _NOTHING_ELSE
     shown = outbound.content.sender.shown
-    if not parts.from_name or (parts.from_name_for or shown.address).casefold() != shown.address.casefold():
+    if not parts.from_name or not _name_applies(parts, shown.address):
         return shown
     return shown.used_by(parts.from_name, via=bool(parts.key_senders))
+
+
+def _name_applies(parts: EmailParts, address: str) -> bool:
+    """Whether the request's name is meant for the sender with this address.
+
+    A name that was written for another address at the same domain is kept, unless the request has chosen
+    a sender, and with it a name.
+    """
+    written = parts.from_name_for or address
+    if parts.sender:
+        return written.casefold() == address.casefold()
+    return domain_of(written) == domain_of(address)
 
 
 def copies_of(outbound: OutboundEmail) -> dict[str, str]:

@@ -74,7 +74,7 @@ def options_of(email: Part) -> EmailOptions:
                 raise UnreadableEmail(too_long)
             headers[name] = value
     return EmailOptions(
-        reply_to=[one.address for one in kept["Reply-To"]] or None,
+        reply_to=[str(one) for one in kept["Reply-To"]] or None,
         shown_to=[ShownAddress(address=one.address, name=one.name) for one in kept["To"]],
         shown_cc=[ShownAddress(address=one.address, name=one.name) for one in kept["Cc"]],
         headers=_with_others(headers, email),

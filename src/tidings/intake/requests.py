@@ -37,6 +37,7 @@ from tidings.intake.mime.addresses import Mailbox, mailboxes
 from tidings.intake.mime.charsets import decoded
 from tidings.intake.mime.content import File, content_of, text_file
 from tidings.intake.mime.parts import EmailTooLarge, Part, read_part
+from tidings.kit.mail.addresses import strip_name
 from tidings.kit.mail.headers import on_one_line
 
 NO_SUBJECT = "(no subject)"
@@ -147,7 +148,7 @@ def _identify_email(email: Part, defaults: BatchDefaults, names: Mapping[str, st
         # Without an id, nothing tells a repetition from a second email that says the same.
         identity = message_id or written_id.strip("<> ") or secrets.token_hex(16)
         address = sender.address if sender and sender.public else None
-        content = msgspec.json.encode([identity, address, _with_digests(defaults)])
+        content = msgspec.json.encode([identity, address, _as_identified(defaults)])
         digest = sha256(content).digest()
         identity = message_id or "smtp"
         if message_id is not None:
@@ -166,13 +167,16 @@ def _referring_to(message_id: str, defaults: BatchDefaults) -> BatchDefaults:
     return msgspec.structs.replace(defaults, email=msgspec.structs.replace(email, headers=headers))
 
 
-def _with_digests(defaults: BatchDefaults) -> BatchDefaults:
+def _as_identified(defaults: BatchDefaults) -> BatchDefaults:
+    """The email as it is in stored idempotency keys: with hashes for files, and no names in Reply-To."""
     email = defaults.email or EmailOptions()
     files = [
         msgspec.structs.replace(file, content=sha256(file.content or b"").digest())
         for file in email.attachments
     ]
-    return msgspec.structs.replace(defaults, email=msgspec.structs.replace(email, attachments=files))
+    replies = list(map(strip_name, email.reply_to)) if email.reply_to else None
+    email = msgspec.structs.replace(email, attachments=files, reply_to=replies)
+    return msgspec.structs.replace(defaults, email=email)
 
 
 def _build_attachments(files: Sequence[File]) -> list[NewAttachment]:

@@ -4,7 +4,7 @@ import re
 from contextlib import suppress
 from email.errors import HeaderParseError
 from email.header import decode_header, make_header
-from email.utils import parseaddr, quote, unquote
+from email.utils import getaddresses, parseaddr, quote, unquote
 from typing import NamedTuple
 from unicodedata import normalize
 
@@ -67,6 +67,14 @@ def mailbox_of(written: str) -> Mailbox:
         with suppress(HeaderParseError, LookupError, ValueError):
             name = str(make_header(decode_header(name)))
     return Mailbox(_BLANKS.sub(" ", name).strip()[:MAX_NAME_CHARS], address)
+
+
+def mailboxes_in(header: str) -> list[Mailbox]:
+    """The addresses in a header, each once and with its name. An unreadable header stays whole."""
+    # Some versions of Python read `ada@example.com <ada@example.com>` as two addresses.
+    names = {address: name for name, address in getaddresses([header]) if address}
+    written = [f'"{quote(name)}" <{address}>' if name else address for address, name in names.items()]
+    return list(map(mailbox_of, written or filter(None, [header.strip()])))
 
 
 def is_public(address: str) -> bool:

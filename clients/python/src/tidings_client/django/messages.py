@@ -10,12 +10,12 @@ import msgspec
 from django.conf import settings
 from django.core.mail import EmailMessage
 
-from tidings_client.django.addresses import Mailbox, is_public, mailbox_of
+from tidings_client.django.addresses import Mailbox, is_public, mailbox_of, mailboxes_in
 from tidings_client.django.files import attachment_of, file_of
 from tidings_client.django.headers import accepted, on_one_line, options_in, with_reference
 from tidings_client.django.parts import DEFAULT_CATEGORY, first_key, recipients_of
 from tidings_client.django.resets import has_reset_link
-from tidings_client.django.senders import RECOGNISED, addresses_in, one_or_all, with_from
+from tidings_client.django.senders import RECOGNISED, one_or_all, with_from
 from tidings_client.options import (
     PROTECTIONS,
     TIDINGS_ID,
@@ -188,7 +188,7 @@ def _build_email_options(
 
 
 def _read_from_name(message: EmailMessage) -> EmailOptions:
-    """The name in From. It applies only if Tidings sends the email from the address beside it."""
+    """The name in From. The address beside it tells Tidings whether the name fits the sender."""
     author = mailbox_of(_read_from(message)).shown()
     if author is None or "name" not in author:
         return {}
@@ -200,15 +200,15 @@ def _read_email_options(message: EmailMessage, files: list[Attachment]) -> Email
     entries = list(map(str, message.reply_to or ()))
     if "reply-to" in map(str.lower, headers):
         entries = [_read_own_header(message, "reply-to", "")]
-    # Some versions of Python read the entry `ada@example.com <ada@example.com>` as two addresses.
-    found = (dict.fromkeys(addresses_in(entry.strip(" ,"))) for entry in entries)
-    named = [mailbox_of(one).address for addresses in found for one in addresses]
-    unusable = [("X-Unusable-Addresses", f"Reply-To: {one}") for one in named if not is_public(one)]
+    named = [one for entry in entries for one in mailboxes_in(entry.strip(" ,"))]
+    unusable = [
+        ("X-Unusable-Addresses", f"Reply-To: {one.address}") for one in named if not is_public(one.address)
+    ]
     options: EmailOptions = {
         "headers": accepted([*unusable, *headers.items()]),
         "attachments": files,
     }
-    if replies := list(filter(is_public, named)):
+    if replies := [str(one) for one in named if is_public(one.address)]:
         options["reply_to"] = one_or_all(replies)
     return options
 
