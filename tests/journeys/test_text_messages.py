@@ -142,7 +142,7 @@ async def test_dry_run_of_a_broadcast_to_other_countries(stack):
         json={"audience": group, "notification": notification, "dry_run": True},
     )
     warnings = {one["code"]: one["message"] for one in answer.raise_for_status().json()["warnings"]}
-    assert "(CA: 71)" in warnings["waits_for_country_limit"]
+    assert "(CA: 71)" in warnings["waits_for_budget"]
 
 
 async def test_unsent_texts_do_not_use_up_the_limit(stack):

@@ -112,9 +112,9 @@ async def test_limits_keep_a_reserve_for_higher_priorities(redis, reason):
     ("per_day", "canadians", "hours", "expected"),
     [
         (100, 69, 0, None),
-        (100, 70, 0, ("waits_for_country_limit", "(CA: 70). The limit for other countries has room for 69")),
+        (100, 70, 0, ("waits_for_budget", "(CA: 70). The limit for other countries has room for 69")),
         (100, 70, 25, None),
-        (100, 140, 0, ("waits_for_country_limit", "at most 70 a day, so this one needs 2 more days")),
+        (100, 140, 0, ("waits_for_budget", "at most 70 a day, so this one needs 2 more days")),
         (0, 1, 0, ("country_not_allowed", "add CA to TIDINGS_SMS_COUNTRIES")),
     ],
 )

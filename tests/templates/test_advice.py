@@ -17,16 +17,14 @@ def publish(templates, fresh_id):
 @pytest.mark.parametrize(
     ("manner", "expected"),
     [
-        ({}, [("missing_manner", "sound"), ("missing_manner", "android_channel")]),
-        ({"sound": "gong"}, [("missing_manner", "android_channel")]),
         (MANNER | {"sound": "{{ tone }}"}, [("not_compiled", "sound")]),
         (MANNER | {"android_channel": "a-{{ kind }}"}, [("not_compiled", "android_channel")]),
         ({"sound": "gong", "android_channel": "fahrten"}, []),
-        ({"silent": True}, []),
+        ({}, []),
     ],
 )
 async def test_manner_of_a_translation(publish, manner, expected):
-    """Publishing names a sound or an Android channel that is missing, or would be sent with its braces."""
+    """Publishing names a sound or an Android channel that would be sent with its braces."""
     english, german = {"title": "Taxi", "manner": MANNER}, {"title": "Taxi", "manner": manner}
     warnings = await publish({"content": {"en": {"push": english}, "de": {"push": german}}})
 

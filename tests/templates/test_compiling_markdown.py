@@ -405,7 +405,6 @@ async def test_markdown_in_the_api(templates, fresh_id):
     shown = (await templates.post(f"{path}/render", json={})).json()
     assert "<strong>Tee</strong>" in shown["email"]["html"]
     assert "Abbestellen" in shown["email"]["text"]
-    assert "missing_text" not in {warning["code"] for warning in shown["warnings"]}
     refused = await put(markdown="a", html="b")
     assert (refused.status_code, refused.json()["errors"][0]["field"]) == (422, "$.content.de.email")
 

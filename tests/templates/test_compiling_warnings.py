@@ -36,9 +36,9 @@ def test_unused_variables_are_reported() -> None:
     }
 
 
-def test_generated_text_forms_are_reported() -> None:
-    """If an email has no text, a warning says that it was generated."""
-    assert warnings(compiled(html=LINK)) == {"$.content.en.email.text": "missing_text"}
+def test_generated_text_is_no_mistake() -> None:
+    """An email without a text gets no warning."""
+    assert warnings(compiled(html=LINK)) == {}
 
 
 def test_missing_unsubscribe_links_are_reported() -> None:

@@ -27,13 +27,11 @@ async def test_typographic_characters_are_replaced(render):
     assert (rendered["sms"]["parts"], rendered["warnings"]) == (1, [])
 
 
-async def test_warning_about_several_parts(render):
-    """The warning contains the number of parts, and the characters that cause them and cannot be replaced."""
+async def test_preview_counts_the_parts(render):
+    """The preview contains the number of parts, and the characters that cause them and cannot be replaced."""
     rendered = (await render(CURLY * 4)).json()
     assert (rendered["sms"]["parts"], rendered["sms"]["costly_characters"]) == (2, "żó")
-    (warning,) = rendered["warnings"]
-    assert (warning["code"], warning["field"]) == ("several_parts", "$.content.en.sms.text")
-    assert "2 parts, because of `żó`" in warning["message"]
+    assert rendered["warnings"] == []
 
 
 async def test_typographic_characters_can_be_kept(render):
@@ -50,24 +48,6 @@ async def test_text_with_too_many_parts(templates, fresh_id):
     (error,) = answer.json()["errors"]
     assert (answer.status_code, error["field"]) == (422, "$.content.en.sms.text")
     assert "3 parts. The limit is 2" in error["message"]
-
-
-@pytest.mark.parametrize(
-    ("length", "draft", "words"), [(200, False, "in 2 parts"), (400, True, "needs 3 parts")]
-)
-async def test_publishing_shows_the_parts(templates, fresh_id, length, draft, words):
-    """Publishing warns about several parts. A draft gets the warning also if there are more than allowed."""
-    text = {"text": "{{ name }}" + "x" * length, "manner": {"max_parts": 2}}
-    new = {
-        "id": fresh_id(),
-        "category": "general",
-        "content": {"en": {"sms": text}},
-        "sample": {"name": "Ada"},
-    }
-    saved = await templates.post("/templates", json=new, params={"draft": draft})
-    (warning,) = saved.raise_for_status().json()["warnings"]
-    assert (warning["code"], warning["field"]) == ("several_parts", "$.content.en.sms.text")
-    assert words in warning["message"]
 
 
 async def test_links_count_with_their_real_length(render):

@@ -17,7 +17,6 @@ from support.polling import eventually
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
 from users.conftest import MAX_DEVICES
-from users.obstacles import warned_fields
 
 AddUser = Callable[..., Awaitable[str]]
 AGE = "update users.removed_push_tokens set removed_at = now() - make_interval(days => $2) where id = $1"
@@ -260,16 +259,3 @@ def browser_keys() -> dict[str, str]:
         name: urlsafe_b64encode(value).rstrip(b"=").decode()
         for name, value in {"p256dh": p256dh, "auth": secrets.token_bytes(16)}.items()
     }
-
-
-async def test_time_zone_of_a_device_alone_warns(users: httpx.AsyncClient, add_user: AddUser) -> None:
-    """A new device warns of each field that its user lacks, and later registrations do not."""
-    user_id = await add_user()
-    await users.patch(f"/users/{user_id}", json={"locale": "de", "time_zone": None})
-    token = uuid4().hex
-    facts = {"locale": "pt-BR", "time_zone": "America/Sao_Paulo"}
-    assert warned_fields(await register(users, user_id, token, **facts)) == ["$.time_zone"]
-    assert warned_fields(await register(users, user_id, token, **facts)) == []
-    assert warned_fields(await register(users, user_id, uuid4().hex)) == []
-    await users.patch(f"/users/{user_id}", json={"time_zone": "Asia/Tokyo"})
-    assert warned_fields(await register(users, user_id, uuid4().hex, **facts)) == []

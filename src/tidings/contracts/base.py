@@ -4,7 +4,7 @@ Requests reject unknown fields, so that a misspelt field is noticed.
 """
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import cache
 from typing import Annotated, Any, ClassVar, cast
 from unicodedata import normalize
@@ -118,6 +118,10 @@ class RenderedMessage(Outgoing, frozen=True, kw_only=True):
     """Base of the content for one channel, with its variables filled in."""
 
     channel: ClassVar[Channel]
+
+    def warnings(self) -> Iterator[tuple[str, str, str]]:
+        """Warnings about the message: the code, the field and a message."""
+        return iter(())
 
 
 class UnfitText(ValueError):

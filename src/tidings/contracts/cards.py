@@ -56,10 +56,6 @@ class RenderedCard(RenderedMessage, frozen=True, kw_only=True):
         """The size in bytes, as JSON."""
         return len(json.encode(self))
 
-    def warnings(self) -> Iterator[tuple[str, str, str]]:
-        """Warnings about the message: the code, the field and a message."""
-        return iter(())
-
     def with_old(self, old: Self, hidden: str) -> Self:
         """The same content, with the `old` values where this one only has `hidden`."""
         new = {name: text for name, text in (("title", self.title), ("body", self.body)) if text != hidden}

@@ -133,15 +133,6 @@ class RenderedSms(RenderedMessage, frozen=True, kw_only=True):
         """The number of its parts, and the characters that made it longer."""
         return Length(self.parts, self.costly_characters)
 
-    def warnings(self) -> Iterator[tuple[str, str, str]]:
-        """A warning about several parts: the code, the field and a message."""
-        if self.parts > 1:
-            yield (
-                "several_parts",
-                ".text",
-                f"the text message is sent in {self.length}. You pay for each part",
-            )
-
     def with_old(self, old: Self, hidden: str) -> Self:
         """The same content, or the `old` one if this one only has `hidden`."""
         return old if self.text == hidden else self

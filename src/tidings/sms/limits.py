@@ -195,7 +195,7 @@ class SmsGuard:
             detail += " They get nothing, because TIDINGS_SMS_OTHER_COUNTRIES_PER_DAY is 0."
         return [
             RequestWarning(
-                code="waits_for_country_limit" if share else "country_not_allowed",
+                code="waits_for_budget" if share else "country_not_allowed",
                 field=AUDIENCE,
                 message=f"{detail} {self._describe_remedy(ranked[0])}",
             )

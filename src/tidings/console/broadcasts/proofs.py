@@ -28,7 +28,6 @@ MAX_NOTES: Final = 5
 MAX_NAMED: Final = 40
 """The number of placeholders in one message."""
 MAX_LINES: Final = 10
-_QUIET: Final = frozenset({"missing_text", "unused_variable"})
 _VARIABLE: Final = re.compile(r"\$\.variables\.(\w++)")
 _PERSON_FIELD: Final = re.compile(rf"`{PERSON}\.([^`]++)`")
 _TAG: Final = re.compile(r"\{[{%]([^{}]*+)")
@@ -153,7 +152,7 @@ def _find_probable_mistakes(written: WrittenText, rendered: Rendered) -> Iterato
             tag = RecipientField(lacking[1], "", "…").tag
             effect = f"Users without a value for “{label_of(lacking[1])}” will not get this"
             yield written.field_at(warning.field), f"{effect}. Give it a default: `{tag}`"
-        elif warning.code not in {*_QUIET, "merge_tag"}:  # tags and date patterns are named above
+        elif warning.code not in {"unused_variable", "merge_tag"}:  # tags and date patterns are named above
             field_id = written.field_at(warning.field)
             message = rename_part(in_console(warning.message), _name_field(written, field_id))
             yield field_id, _start_with_capital(message)

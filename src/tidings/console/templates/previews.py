@@ -27,8 +27,6 @@ from tidings.rendering import TemplateReader
 from tidings.rendering.faults import rename_part
 
 MAX_RENDERS: Final = 5
-QUIET: Final = frozenset({"missing_text"})
-"""Warnings that the editor already shows beside the field."""
 MIN_WORDS: Final = 5
 """A text needs this many different words to be compared with its HTML."""
 _LONG_WORD: Final = re.compile(r"[^\W\d_]{4,}")
@@ -68,8 +66,7 @@ class Appearance:
 
     def _collect_warnings(self) -> Iterator[tuple[str, SourceFault]]:
         for one in self.rendered.warnings if self.rendered else ():
-            if one.code not in QUIET:
-                yield one.code, SourceFault(field_at(one.field), rename_part(one.message, ""))
+            yield one.code, SourceFault(field_at(one.field), rename_part(one.message, ""))
         yield from (("never_shown", fault) for fault in self.unshown)
         email = self.rendered.email if self.rendered else None
         if (

@@ -23,7 +23,7 @@ def render_warnings(
     sizes = (size_warnings(rendered.on(channel), tag, channel) for channel, tag in rendered.locales.items())
     return [
         *_warn_about_unused_variables(template, reader, variables),
-        *_warn_about_forms(template, reader, rendered, required=required_category),
+        *(() if required_category else _warn_about_links(template, reader, rendered)),
         *reader.warnings(rendered.locales),
         *not_compiled({locale: template.forms[locale] for locale in rendered.locales.values()}),
         *(warning for found in sizes for warning in found),
@@ -43,20 +43,11 @@ def _warn_about_unused_variables(
         )
 
 
-def _warn_about_forms(
-    template: CompiledTemplate, reader: TemplateReader, rendered: Rendered, *, required: bool
+def _warn_about_links(
+    template: CompiledTemplate, reader: TemplateReader, rendered: Rendered
 ) -> Iterator[RenderWarning]:
     for channel, locale in rendered.locales.items():
-        form: Form | None = template.forms[locale].on(channel)
-        if form is None:
-            continue
-        if form.text_made and not getattr(form, "from_markdown", False):
-            yield RenderWarning(
-                code="missing_text",
-                field=field_path(locale, channel, "text"),
-                message=f"{name_part(channel, locale)} has no text, so it was generated from the html",
-            )
-        if not required:
+        if form := template.forms[locale].on(channel):
             yield from missing_links(reader, form, locale, channel)
 
 

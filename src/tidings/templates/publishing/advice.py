@@ -1,6 +1,7 @@
 """Warnings about a version that is published, most of them from rendering its sample."""
 
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import replace
 
 from tidings.contracts.codes import Channel
@@ -72,21 +73,14 @@ def _likely_expiry(content: TemplateContent) -> str:
 
 
 def _manner_warnings(content: TemplateContent) -> Iterator[RenderWarning]:
-    """Warnings about a sound or an Android channel that a translation lacks, or that contains a variable."""
+    """Warnings about a sound or an Android channel that contains a variable."""
     manners = {locale: local.push.manner for locale, local in content.content.items() if local.push}
-    default = content.default_locale
     for locale, manner in manners.items():
         for name in ("sound", "android_channel"):
             value, field = getattr(manner, name), field_path(locale, Channel.PUSH, f"manner.{name}")
             if value and "{{" in value:
                 message = f"`manner.{name}` ({locale}) cannot contain variables, and is sent as it is written"
                 yield RenderWarning(code="not_compiled", field=field, message=message)
-            elif not value and not manner.silent and getattr(manners[default], name):
-                message = (
-                    f"the push notification ({locale}) has no `manner.{name}`, and does not get that of the "
-                    f"default locale {default}. Add it to each language"
-                )
-                yield RenderWarning(code="missing_manner", field=field, message=message)
 
 
 def changed_partials(version: int, old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[RenderWarning]:
@@ -104,13 +98,6 @@ def _too_long(template: CompiledTemplate, content: TemplateContent) -> Iterator[
     renderer, sample = Renderer(), with_provided(template, content.sample)
     written = ((locale, channel) for locale, channel, _ in iter_forms(content.content) if channel in SHORT)
     for locale, channel in written:
-        try:
+        with suppress(RenderError):  # samples may be incomplete
             rendered = renderer.render(RENDERED[channel], template, sample, [locale], PLACEHOLDERS)
-        except RenderError as error:
-            # Samples may be incomplete. But if a short `text` does not fit, it has more parts than allowed.
-            text = field_path(locale, channel, "text")
-            for fault in error.faults:
-                if fault.path == text and fault.variable is None:
-                    yield RenderWarning(code="several_parts", field=text, message=fault.message)
-        else:
             yield from size_warnings(rendered, locale, channel)

@@ -74,17 +74,7 @@ async def add_token(
     token, is_new = await device_store.add_device(
         owner, device, actor=request.user.owner, written_at=written_at
     )
-    # Apps register at every start, so only the first registration warns.
-    unused = await device_store.find_unused_fields(owner, device) if is_new else []
-    headers = warning_headers(map(_warn_of_unused_field, unused))
-    return Response(token, status_code=201 if is_new else 200, headers=headers)
-
-
-def _warn_of_unused_field(name: str) -> RequestWarning:
-    message = (
-        f"Notifications do not use a device's `{name}`, and this user has none. Store it with `identify`"
-    )
-    return RequestWarning(code="device_field_unused", field=f"$.{name}", message=message)
+    return Response(token, status_code=201 if is_new else 200)
 
 
 @routes.delete(

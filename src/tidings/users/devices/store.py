@@ -50,8 +50,6 @@ REGISTER_DEVICE = f"""
     returning {DEVICE_AS_JSON} as device, moved_from
 """
 
-READ_LOCALE_AND_ZONE = "select locale, time_zone from users where id = $1"
-
 HAD_BY = "select user_id from push_tokens where provider = $1 and token_sha256 = $2 for update"
 
 FIND_OWN_DEVICE = f"""
@@ -150,12 +148,6 @@ class DeviceStore:
         if own is None:
             raise Conflict(OUTDATED, code="outdated_sign_in")
         return msgspec.convert(own, PushToken), False
-
-    async def find_unused_fields(self, user_id: UUID, device: Device) -> list[str]:
-        """The fields `locale` and `time_zone`, if the device has them and its user does not."""
-        given = [name for name in ("locale", "time_zone") if getattr(device, name)]
-        rows = await self._database.fetch(READ_LOCALE_AND_ZONE, user_id) if given else []
-        return [name for name in given for user in rows if user[name] is None]
 
     async def register(self, connection: Connection, sign_in: SignIn) -> None:
         """Register the device of a request, unless it is outdated. The transaction must be about to end."""

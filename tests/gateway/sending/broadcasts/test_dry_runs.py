@@ -73,7 +73,7 @@ async def test_same_result_as_quick_dry_run(
     quick = await caster.http.post("/v1/broadcasts/dry-run", json={"audience": audience.id, **asked})
     assert (found["status"], found["counted"], found["plan"]) == ("finished", 4, quick.json())
     assert found["plan"]["lacking"] == {"plan": 2}
-    assert {"missing_value", "waits_for_warm_up"} <= {one["code"] for one in found["plan"]["warnings"]}
+    assert "missing_value" in {one["code"] for one in found["plan"]["warnings"]}
 
     await admin.execute("update broadcast_dry_runs set due_at = now() where id = $1", UUID(found["id"]))
 

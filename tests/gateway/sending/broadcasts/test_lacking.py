@@ -29,7 +29,7 @@ async def test_dry_run_counts_recipients_without_a_value(caster: Caster, audienc
     )
     assert needed.startswith("2 of 3 recipients have no value for `person.first_name`")
     assert typo.startswith("No recipient has a value for `person.Plan`")
-    assert "unchecked_values" not in {one["code"] for one in plan["warnings"]}
+    assert "cannot all be counted" not in str(plan["warnings"])
 
 
 @pytest.mark.parametrize("is_printed_after", [False, True])
@@ -77,7 +77,7 @@ async def test_first_name_counts_as_the_name(caster: Caster, audience: Audience,
     short, stored = plans
 
     assert short["lacking"] == {"name": 2}
-    assert not {"missing_value", "unchecked_values"} & {one["code"] for one in short["warnings"]}
+    assert "missing_value" not in {one["code"] for one in short["warnings"]}
     [advice] = [one["message"] for one in stored["warnings"] if one["code"] == "missing_value"]
     assert 'Write `person|first_name or "there"`' in advice
 
@@ -108,7 +108,7 @@ async def test_field_inside_an_attribute(caster, audience, world, text, warns):
     await add_newsletter(world, f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
     notification = {"content": None, "template_id": f"hi-{audience.id}"}
     plan = (await caster.post(audience, dry_run=True, notification=notification)).json()
-    messages = "".join(one["message"] for one in plan["warnings"] if one["code"] == "unchecked_values")
+    messages = "".join(one["message"] for one in plan["warnings"] if one["code"] == "missing_value")
     assert ("`person.address.city | default" in messages) == warns
 
 
@@ -118,4 +118,5 @@ async def test_template_that_cannot_be_checked(caster: Caster, audience: Audienc
     await add_newsletter(world, f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
     notification = {"content": None, "template_id": f"hi-{audience.id}"}
     plan = (await caster.post(audience, dry_run=True, notification=notification)).json()
-    assert "unchecked_values" in {one["code"] for one in plan["warnings"]}
+    [message] = [one["message"] for one in plan["warnings"] if one["code"] == "missing_value"]
+    assert "uses `person` as a whole" in message

@@ -18,10 +18,8 @@ from tidings.contracts.senders import DEFAULT_SENDER
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.unsubscribe_tag import TAG, link_length_warnings
 from tidings.contracts.users import Category
-from tidings.contracts.warm_up import WarmUp
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.sending.accept.warnings import nested_field_path
-from tidings.gateway.sending.broadcasts.warm_up import periods_for
 from tidings.rendering.lint.empty_links import describe_empty_links
 from tidings.rendering.lint.source import (
     BODIES,
@@ -120,13 +118,6 @@ def outdated_template_warning(template_id: str, *, kept: int, newest: int) -> Re
         "can choose the newest when you resume or retry the broadcast, or edit it while it is not sending"
     )
     return RequestWarning(code=OUTDATED_TEMPLATE, field="$.notification.template_id", message=message)
-
-
-def warm_up_warnings(warm_up: WarmUp | None, recipients: int) -> Iterator[RequestWarning]:
-    """A warning if a warm-up spreads the broadcast over several periods."""
-    if warm_up and (periods := periods_for(recipients, warm_up, warm_up.limit)) > 1:
-        message = f"The warm-up spreads {recipients:,} notifications over {periods:,} {warm_up.per}s"
-        yield RequestWarning(code="waits_for_warm_up", field="$.warm_up", message=message)
 
 
 def _empty_link_warnings(
@@ -228,9 +219,9 @@ def choose_counted_fields(
         cause = f"reads more than {MAX_DETAILS} details. Give each one a `default`"
     else:
         return counted, []
-    message = f"Cannot count all recipients who lack a value, because the template {cause}"
+    message = f"Some recipients may lack a value. They cannot all be counted, because the template {cause}"
     field = "$.notification.template_id"
-    return counted, [RequestWarning(code="unchecked_values", field=field, message=message)]
+    return counted, [RequestWarning(code="missing_value", field=field, message=message)]
 
 
 def missing_value_warnings(
