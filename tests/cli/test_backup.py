@@ -295,6 +295,13 @@ async def test_settings_without_a_secrets_folder(shop: Site, new: Site, tmp_path
     assert ("redis://old-cache" in shown, "hush" in shown) == (True, False)
 
 
+async def test_unedited_example_is_replaced(shop: Site, new: Site) -> None:
+    """The settings in the backup replace the shipped ones, whose address and sender are empty."""
+    (new.root / "tidings.env").write_text((ROOT / "deploy/compose/example.env").read_text() + PREPARED)
+    await new.do("restore", shop.root / "file")
+    assert (new.root / "tidings.env").read_text() == (shop.root / "tidings.env").read_text()
+
+
 async def test_edited_settings_get_the_secrets(shop: Site, new: Site) -> None:
     """Edited settings keep all but their new secrets, and the role in their DATABASE_URL gets the data."""
     url = await own_database(new.admin)

@@ -90,10 +90,12 @@ def test_systemd_takes_them(tmp_path):
 
 @pytest.mark.parametrize("unit", UNIT_NAMES)
 def test_services_accept_their_settings(unit, prepare, tmp_path):
-    """The example's settings and the copies of its unit are all that a service needs."""
+    """The example's settings, once filled in, and the copies of its unit are all that a service needs."""
     (tmp_path / "secrets/sms_providers.toml").write_text("[providers.main]\n")
     settings = read_variables(UNITS / "tidings.env") | {"TIDINGS_OPTIONAL_SERVICES": "inbox,sms,chat,outbox"}
     settings["TIDINGS_SMS_COUNTRIES"] = "GB"
+    settings["TIDINGS_PUBLIC_URL"] = "https://notify.example.com"
+    settings["TIDINGS_EMAIL_SENDER"] = "hello@example.com"
     done, copies = prepare(unit, **settings)
     assert done.returncode == 0, done.stderr
     settings["TIDINGS_SECRETS_FOLDER"] = str(copies)

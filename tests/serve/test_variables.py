@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+from docs.markdown import ROOT
 from support.commands import run_command
 
 VARIABLES = {
@@ -23,6 +24,23 @@ async def test_all_missing_variables_in_one_error():
     assert code == 2
     assert re.findall(r"^  (\w+):", shown, re.MULTILINE) == list(VARIABLES)
     assert shown.count("openssl rand") == 2
+
+
+@pytest.mark.parametrize(
+    ("file", "command"),
+    [
+        ("compose/example.env", "serve"),
+        ("systemd/tidings.env", "run all"),
+        ("systemd/tidings.env", "run sms"),
+    ],
+)
+async def test_unedited_example_does_not_start(file, command):
+    """No message gets a made-up link or sender. The error says what to enter."""
+    example = dict(re.findall(r"(?m)^(\w+)=(.*)$", (ROOT / "deploy" / file).read_text()))
+    code, shown = await run_command(*command.split(), env=VARIABLES | example)
+    assert code == 2
+    named = re.findall(r"^  (\w+): .*such as", shown, re.MULTILINE)
+    assert named == ["TIDINGS_PUBLIC_URL", "TIDINGS_EMAIL_SENDER"]
 
 
 async def test_usual_settings_replace_the_variables():

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import click
 
+from tidings.cli.installation.serve_variables import require_filled_in_url
 from tidings.cli.installation.services import LIST_VARIABLE, enabled_services
 from tidings.cli.installation.signals import hold_stop_signals, wait_for_stop
 from tidings.cli.installation.start_log import log_turned_off
@@ -35,6 +36,7 @@ def run(*, service: str, if_enabled: bool) -> None:
     if if_enabled and service in TOGETHER and service not in enabled_services(os.environ):
         _idle_until_stopped(service)
     else:
+        require_filled_in_url(os.environ)
         run_service(service)
 
 

@@ -207,8 +207,8 @@ def _without_database_urls(files: InstallationFiles) -> bytes:
 
 
 def _is_example(variables: Mapping[str, str]) -> bool:
-    """Whether settings still have the example's made-up addresses, with which nothing can be delivered."""
-    values = [variables[name] for name in _EXAMPLE_SETTINGS if name in variables]
+    """Whether the example's addresses are still empty or made up, so that nothing can be delivered."""
+    values = [variables[name] for name in _EXAMPLE_SETTINGS if variables.get(name)]
     return "TIDINGS_PUBLIC_URL" in variables and all(
         value.rstrip(">").endswith(".example.com") for value in values
     )

@@ -1,4 +1,4 @@
-"""The variables without which `tidings serve` cannot start."""
+"""The variables without which Tidings cannot start."""
 
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -25,6 +25,15 @@ FIRST_KEY = RequiredVariable(
     "your first API key, which stays valid until you revoke it in the console. "
     "Generate it with: echo tdg_live_$(openssl rand -hex 24)",
 )
+_PUBLIC_URL = RequiredVariable(
+    "TIDINGS_PUBLIC_URL",
+    "gateway",
+    ("public_url",),
+    "the public address of Tidings, such as https://notify.example.com",
+)
+_SENDER = RequiredVariable(
+    "TIDINGS_EMAIL_SENDER", "email", ("sender",), "the From of emails, such as Shop <hello@example.com>"
+)
 _REQUIRED = (
     RequiredVariable(
         "DATABASE_URL",
@@ -40,15 +49,8 @@ _REQUIRED = (
         "signs links and encrypts keys, so keep a copy. Generate it with: openssl rand -hex 32",
     ),
     FIRST_KEY,
-    RequiredVariable(
-        "TIDINGS_PUBLIC_URL",
-        "gateway",
-        ("public_url",),
-        "the public address of Tidings, such as https://notify.example.com",
-    ),
-    RequiredVariable(
-        "TIDINGS_EMAIL_SENDER", "email", ("sender",), "the From of emails, such as Shop <hello@example.com>"
-    ),
+    _PUBLIC_URL,
+    _SENDER,
     RequiredVariable(
         "TIDINGS_EMAIL_PROVIDERS",
         "email",
@@ -72,3 +74,12 @@ def require_variables(environ: Mapping[str, str]) -> None:
     missing = [one for one in _REQUIRED if one.is_missing(environ)]
     if missing and missing != [FIRST_KEY]:
         raise MissingVariables(*missing)
+
+
+def require_filled_in_url(environ: Mapping[str, str]) -> None:
+    """Stop `tidings run` while the public address is empty, as it is in a new `tidings.env`.
+
+    Otherwise the default would apply, and links in messages would lead to the recipient's own machine.
+    """
+    if _PUBLIC_URL.name in environ and _PUBLIC_URL.is_missing(environ):
+        raise MissingVariables(*(one for one in (_PUBLIC_URL, _SENDER) if one.is_missing(environ)))
