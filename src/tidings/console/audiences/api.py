@@ -304,7 +304,7 @@ def _summarise_conditions(audience: Audience, broadcasts: Mapping[str, str]) -> 
 def _read_names(line: str) -> list[str]:
     """The addresses and ids in a line, which may be pasted from a mail program."""
     if "@" not in line:
-        return line.split()
+        return [line.strip()] if line.strip() else []  # an id can contain spaces
     if "<" not in line:
         return line.replace(",", " ").replace(";", " ").split()
     # Some programs write `Lee, Ann <…>` without quotes. "Lee" must not be taken for an id.

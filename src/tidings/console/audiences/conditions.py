@@ -34,6 +34,11 @@ class Kind(NamedTuple):
     value: Any = None
     negated: bool = False
 
+    @property
+    def has_lines(self) -> bool:
+        """Whether the person types one value on each line, because a value can contain a comma."""
+        return self.operator == "in"
+
 
 _SEVERAL = "Separate several with commas"
 
@@ -64,8 +69,8 @@ KINDS: Final[Mapping[str, Kind]] = {
     "missed": Kind("Did not get the broadcast", BROADCAST, "is", "ID of a broadcast", negated=True),
     "attribute": Kind("Attribute is", ATTRIBUTES, "is"),
     "other-attribute": Kind("Attribute is not", ATTRIBUTES, "is", negated=True),
-    "one-of": Kind("Attribute is one of", ATTRIBUTES, "in", _SEVERAL),
-    "none-of": Kind("Attribute is none of", ATTRIBUTES, "in", _SEVERAL, negated=True),
+    "one-of": Kind("Attribute is one of", ATTRIBUTES, "in"),
+    "none-of": Kind("Attribute is none of", ATTRIBUTES, "in", negated=True),
     "more": Kind("Attribute is more than", ATTRIBUTES, "more", "A number, or a date such as 2026-11-20"),
     "less": Kind("Attribute is less than", ATTRIBUTES, "less", "A number, or a date such as 2026-11-20"),
     "recent": Kind("Attribute is a date less than … days ago", ATTRIBUTES, "after_days", "Number of days"),
@@ -100,6 +105,8 @@ def in_words(condition: Filter, broadcasts: Mapping[str, str]) -> str:
         return f"not: {words}" if words else ""
     words = KINDS[row.kind].words.replace("Attribute", row.attribute or "Attribute")
     value = broadcasts.get(row.value, row.value) if KINDS[row.kind].field == BROADCAST else row.value
+    if KINDS[row.kind].has_lines:
+        value = ", ".join(f"“{one}”" for one in _split_values(value, "\n"))
     return words.replace("…", value) if "…" in words else f"{words} {value}".strip()
 
 
@@ -107,10 +114,11 @@ def _build_condition(row: Row) -> dict[str, Any]:
     kind = KINDS[row.kind]
     value = row.value if kind.value is None else kind.value
     operator = kind.operator
-    # Only the value of an attribute can contain a comma.
-    if operator == "in" or (operator == "is" and kind.field != ATTRIBUTES and "," in row.value):
+    if kind.has_lines:
+        value = _split_values(row.value, "\n")
+    elif operator == "is" and kind.field != ATTRIBUTES and "," in row.value:  # only attributes contain commas
         operator = "in"
-        value = [one.strip() for one in row.value.split(",") if one.strip()]
+        value = _split_values(row.value, ",")
     elif operator != "is" and kind.value is None:
         value = _parse_number(row.value)
     condition = {"field": f"{kind.field}{row.attribute}", operator: value}
@@ -135,10 +143,19 @@ def _parse_condition(source: Any) -> Row | None:  # noqa: ANN401 - any JSON
         if same and kind.value is not None and kind.value == value:
             return Row(name, attribute)
         if same and kind.value is None:
-            return Row(
-                name, attribute, ", ".join(map(_format_value, value if isinstance(value, list) else [value]))
-            )
+            values = map(_format_value, value if isinstance(value, list) else [value])
+            return Row(name, attribute, ("\n" if kind.has_lines else ", ").join(values))
     return None
+
+
+def _split_values(text: str, separator: str) -> list[str]:
+    return [one.strip() for one in text.split(separator) if one.strip()]
+
+
+def _read_row(kind: str, attribute: str, value: str) -> Row:
+    """A row of the form. After a change of its kind, several lines may have to fit into one."""
+    separator = "\n" if kind in KINDS and KINDS[kind].has_lines else ", "
+    return Row(kind, attribute.strip(), separator.join(_split_values(value, "\n")))
 
 
 def _parse_number(text: str) -> int | float | str:
@@ -212,7 +229,7 @@ def draft_of(name: str, source: dict[str, Any] | None, category: str = "") -> Dr
 def typed_draft(form: Form) -> Draft:
     """The draft in a form. The button `json` turns its conditions into JSON."""
     pairs = zip(form.texts("kind"), form.texts("attribute"), form.texts("value"), strict=False)
-    rows = [Row(kind, attribute.strip(), value.strip()) for kind, attribute, value in pairs]
+    rows = [_read_row(kind, attribute, value) for kind, attribute, value in pairs]
     draft = Draft(
         name=form.text("name").strip(),
         id=form.text("id").strip(),
