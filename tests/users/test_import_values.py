@@ -41,7 +41,7 @@ async def add_newsletter(users):
 
 
 async def test_error_counts_each_unknown_value(users):
-    """Spellings of one value count together, and dates are one value. Known words are not named."""
+    """Spellings of one value count together. Known words are not named."""
     cells = [
         "Subscribed",
         "Cancelled by user",
@@ -55,9 +55,9 @@ async def test_error_counts_each_unknown_value(users):
     (fault,) = await refusal(users, content)
     assert (fault["code"], fault["values"]) == (
         "doubtful_column",
-        {"Cancelled by user": 2, "(date)": 2, "gekündigt": 1},
+        {"Cancelled by user": 2, "gekündigt": 1, "2026-03-04": 1, "4.3.2026": 1},
     )
-    assert "'Cancelled by user' (2 lines), '(date)' (2 lines), 'gekündigt' (1 line)" in fault["message"]
+    assert "'Cancelled by user' (2 lines), 'gekündigt' (1 line)" in fault["message"]
     assert all(one["text"] in fault["message"] for one in fault["remedies"])
     assert await stored(users, addresses[0]) is None
 
@@ -85,6 +85,9 @@ async def test_very_many_unknown_values(users):
         ("Unsubscribed", "by phone", ALL),
         ("Unsubscribed", "#N/A", ALL),
         ("Subscription status", "canceled", ALL),
+        ("Status", "subscribed ❌", ALL),
+        ("Status", "active?", ALL),
+        ("Unsubscribed", "2026-02-30", ALL),
         ("Opt out", "a: b=c, d", ALL),
         ("Opt out", "Straße " * 30, ALL),
     ],
@@ -123,7 +126,7 @@ async def test_value_in_an_unknown_column(users, others, attributes):
     content, addresses = table_of("Plan", ["Ended", "cancelled", ""])
     query = {"other_columns": others} if others else {}
     (fault,) = await refusal(users, content, value="Plan:Ended=unsubscribed", **query)
-    assert fault["values"] == {"cancelled": 1}
+    assert fault["values"] == {"cancelled": 1, "(empty)": 1}
     await imported(users, content, value=["Plan:Ended=unsubscribed", "Plan:(other)=subscribed"], **query)
     assert [await refused(users, one) for one in addresses] == [ALL, [], []]
     assert (await stored(users, addresses[0]))["attributes"] == attributes
@@ -151,6 +154,25 @@ async def test_custom_status_of_a_known_export(users):
     assert (await imported(users, content))["created"] == 1
     (fault,) = await refusal(users, f"{content}\n{fresh_address()},2,b,Cancelled by user")
     assert fault["values"] == {"Cancelled by user": 1}
+    (fault,) = await refusal(users, f"{content}\n{fresh_address()},2,b,subscribed")
+    assert fault["values"] == {"Gold": 1}
+
+
+async def test_no_in_an_unknown_column_stops_emails(users):
+    """Its name does not limit it to text messages."""
+    content, (address,) = table_of("Contact by email or SMS", ["neither"])
+    await imported(users, content, value="#2:neither=unsubscribed")
+    assert [one["channel"] for one in (await stored(users, address))["opt_outs"]] == ["email"]
+
+
+async def test_missing_key_is_an_empty_value(users):
+    """A line of NDJSON without the key counts like one with null. Without other keys, no value applies."""
+    lines = [{"email": fresh_address(), **keys} for keys in ({}, {"member": None}, {"member": "Gold"})]
+    content = "\n".join(map(json.dumps, lines))
+    query = {"kind": NDJSON, "value": ["member:(empty)=unsubscribed", "member:Gold=subscribed"]}
+    assert "names no column" in (await refusal(users, content, **query))[0]["message"]
+    await imported(users, content, other_columns="ignore", **query)
+    assert [await refused(users, one["email"]) for one in lines] == [ALL, ALL, []]
 
 
 @pytest.mark.parametrize(
@@ -231,6 +253,7 @@ async def test_review_of_colours_and_notes(users):
         "Colours of the rows:coloured like line 2=unsubscribed",
         "Colours of the rows:(other)=subscribed",
         "Notes on the cells:Asked us to stop=unsubscribed",
+        "Notes on the cells:(empty)=subscribed",
     ]
     await imported(users, content.getvalue(), value=values, **query)
     assert [await refused(users, one) for one in addresses] == [ALL, ALL, [], [], ALL, []]

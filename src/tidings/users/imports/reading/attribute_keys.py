@@ -148,6 +148,6 @@ class AttributeKeys:
         values = self._values.select(ATTRIBUTE + key, has_known_words=bool(consent))
         if values.meanings:
             self._read_when_lacking[key] = None
-        consent = consent or values.find_added_field(key)
+        consent = consent or values.added_field
         knows_empty = key in self._empty_cells
         return Watch(key, consent, self._subject, values, is_stated=is_stated, knows_empty=knows_empty)

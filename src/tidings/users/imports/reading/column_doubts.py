@@ -45,7 +45,7 @@ class ColumnDoubts:
         self._others = others
         self._keys = keys
         self._reviews = reviews
-        self._is_export = find_export(header.cells) is not None  # its own columns say who gets messages
+        self._export = find_export(header.cells)
         self._choices = [(place, one) for place, one in enumerate(header.first_fields) if is_consent(one)]
         self._left_out = [place for place, one in enumerate(header.fields) if reviews and one == IGNORED]
         places = {*header.unknown, *header.values, *dict(self._choices), *self._left_out}
@@ -63,7 +63,9 @@ class ColumnDoubts:
         header = self._header
         name = header.cells[place]
         consent = header.first_fields[place] if is_consent(header.first_fields[place]) else None
-        is_doubtful = not (self._is_export or self._has_own_advice(name))
+        # An export's own columns say who gets messages. But any table can have the common names of some.
+        is_export = self._export and not (self._reviews and self._export.among_first)
+        is_doubtful = not (is_export or self._has_own_advice(name))
         most = max(MAX_REMEMBERED, MAX_REVIEWED // len(header.cells))
         return Watch(
             name,

@@ -85,6 +85,7 @@ _ENDED = frozenset({"inactive", "cancelled", "removed"})
 _SWITCHES = {_Meaning.YES: "on", _Meaning.NO: "off none never ☐"}
 _SIGNS = dict.fromkeys("xX✓✔☑✅", _Meaning.YES) | dict.fromkeys("❌✗✘", _Meaning.NEVER_AGREED)
 """A cross is not simply a no, because below `unsubscribed` it can mark those who have left."""
+_DOUBTING_SIGN = re.compile(r"[?❌✗✘]")
 
 
 def _by_word(words: dict[_Meaning, str]) -> dict[str, _Meaning]:
@@ -253,7 +254,7 @@ def category_of(field: str) -> str | None:
 
 def says_subscribed(cell: str) -> bool:
     """Whether a cell shows that its column `status` is about subscriptions."""
-    return _CLEAR_WORDS.get(plain(cell)) is _Meaning.AGREED
+    return _meaning_of(cell) is _Meaning.AGREED and plain(cell) in _CLEAR_WORDS
 
 
 def may_be_refusal(cell: str) -> bool:
@@ -283,7 +284,7 @@ def _meaning_of(cell: str) -> _Meaning | None:
     if sign := _SIGNS.get(cell.removesuffix("\ufe0f")):  # this selector turns a sign into an emoji
         return sign
     if meaning := _WORDS.get(plain(cell) or cell):
-        return meaning
+        return None if meaning is _Meaning.AGREED and _DOUBTING_SIGN.search(cell) else meaning
     if is_nothing(cell) or _UNSET.fullmatch(cell):
         return _Meaning.NOTHING
     return _Meaning.YES if is_date(cell) else None

@@ -102,7 +102,7 @@ class Watch:
     _answers: dict[Answer, int] = field(default_factory=dict)
     _suspect: tuple[int, str] | None = None
     _seen: set[str] = field(default_factory=set)
-    _unknown: ValueCounts = field(default_factory=lambda: ValueCounts(MAX_REMEMBERED, groups_dates=True))
+    _unknown: ValueCounts = field(default_factory=lambda: ValueCounts(MAX_REMEMBERED))
     _needs_meanings: bool = field(init=False)
     _is_unread: bool = field(init=False)
     _is_doubted: bool = field(init=False)
@@ -127,7 +127,7 @@ class Watch:
             or (not self.is_stated and self.subject.find_unread_category(self.name) is not None)
         )
         if self._is_unread:
-            self.counts = self.counts or ValueCounts(MAX_REMEMBERED, groups_dates=False)
+            self.counts = self.counts or ValueCounts(MAX_REMEMBERED)
 
     @property
     def _part(self) -> ColumnPart | None:
@@ -146,7 +146,9 @@ class Watch:
     def _see_choice(self, line: int, cell: str) -> None:
         if cell in self._seen:
             return
-        word = None if cell in self._unknown.cells else self.values.translate(self.consent, cell)
+        # Later cells can still show that a custom status is about the subscription.
+        strictest = self.consent and self.consent.replace(ColumnPart.CUSTOM_STATUS, ColumnPart.ANY_STATUS)
+        word = None if cell in self._unknown.cells else self.values.translate(strictest, cell)
         if word is None:
             self._unknown.add(cell)
             return
@@ -169,7 +171,7 @@ class Watch:
 
     def translate(self, cell: str) -> str:
         """A cell as it is read, in a file without doubts."""
-        return self.values.translate(self.consent, cell) or "" if self.values.meanings else cell
+        return self.values.translate(self.consent, cell) or cell if self.values.meanings else cell
 
     def see_reason(self, line: int, cell: str, choices: Iterable[tuple[str, str]]) -> None:
         """Take note of the reason for an opt-out, if the `choices` of its line do not contain one."""
@@ -228,8 +230,9 @@ class Watch:
             return _Doubt(finding, [*choices, self._not_consent])
         if self._is_unread and self.counts:
             return self._doubt_unread(self.counts)
-        # A column `status` may have been settled since its cells were seen.
-        if unknown := self._unknown.list_values(lambda cell: not self.values.translate(self.consent, cell)):
+        if unknown := self._unknown.list_values(
+            lambda cell: self.values.translate(self.consent, cell) is None
+        ):
             return _Doubt("has values whose meaning is unknown", self._list_other_readings(unknown), unknown)
         if self.consent and self._counts_answers and self._has_gaps():
             finding = f"has yes in some lines, and an empty cell in line {self._answers[Answer.EMPTY]}"

@@ -172,9 +172,7 @@ def add_values(header: ColumnNames, stated: StatedValues, others: OtherColumns) 
         values[place] = column
         if not column.has_known_words:
             is_refused = place in header.unknown and others is OtherColumns.REFUSE
-            fields[place] = "\n".join(
-                filter(None, [column.find_added_field(name), None if is_refused else own])
-            )
+            fields[place] = "\n".join(filter(None, [column.added_field, None if is_refused else own]))
     return replace(header, fields=fields, values=values)
 
 

@@ -22,6 +22,7 @@ _STYLED_NUMBER = re.compile(
 )
 _STYLED_CELL = re.compile(rb'<c (?=[^<>]*\br="([A-Z]{1,3})(\d{1,9})")(?=[^<>]*\bs="(\d{1,9})")')
 _BLACK = ({"theme": "1"}, {"rgb": "FF000000"}, {"indexed": "8"}, {"auto": "1"})
+_OF_LINKS = ({"theme": "10"}, {"rgb": "FF0000FF"}, {"rgb": "FF0563C1"}, {"rgb": "FF1155CC"})
 _NOT_DIGITS = re.compile(r'"[^"]*"|\[[^\[\]]*\]|\\.|[.;].*')
 """The parts of a number format that are not the digits before the decimal mark: texts, colours, decimals."""
 
@@ -172,11 +173,12 @@ class Sheet:
 
 
 def _name_colour(font: Element) -> str:
-    """A name for the colour of a font; empty for black, and for a link, which is underlined."""
+    """A name for the colour of a font; empty for black, and for the blue of a link."""
     colour = font.find("{*}color")
-    if colour is None or colour.attrib in _BLACK or font.find("{*}u") is not None:
+    if colour is None or colour.attrib in _BLACK:
         return ""
-    return str(sorted(colour.items()))
+    is_link = colour.attrib in _OF_LINKS and font.find("{*}u") is not None
+    return "" if is_link else str(sorted(colour.items()))
 
 
 def _normalize_path(path: str) -> str:

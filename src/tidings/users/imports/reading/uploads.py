@@ -146,7 +146,7 @@ def _list_filled_cells(row: Cells, header: ColumnNames) -> list[tuple[str, str]]
     ]
     for place, values in header.values.items():
         field = header.first_fields[place]
-        if is_consent(field) and (word := values.translate(field, row.cells[place])):
+        if is_consent(field) and (word := values.translate(field, row.cells[place]) or row.cells[place]):
             filled.append((field, word))
     phones = [place for place in header.phones if not is_always_nothing(cells.get(place, ""))]
     return [*filled, ("phone", cells[phones[0]])] if phones and phones[0] != header.phones[0] else filled

@@ -1,8 +1,8 @@
 """Reads users from the lines of NDJSON."""
 
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Mapping, Sequence
 from functools import partial
-from itertools import chain, islice
+from itertools import islice
 
 import msgspec
 
@@ -37,7 +37,8 @@ async def read_ndjson(file: TextFile, options: Options, report: Report) -> Async
         UnreadableImport: before the first row, if one of the other keys is in doubt.
     """
     watches = await _check_keys(file, options, report) if options.others in _KEEPS_OTHERS else KeyWatches()
-    row_of = partial(_of_object, options=options, watches=watches)
+    refuse_file([(1, one) for one in options.corrections.values.describe_unused()])
+    row_of = partial(_of_object, options=options, watches=[one for one in watches.values() if one.consent])
     async for row in read_objects(file, row_of=row_of, refuse=at_fault):
         yield row
 
@@ -66,7 +67,7 @@ async def _check_keys(file: TextFile, options: Options, report: Report) -> KeyWa
         count += 1
         if count > MAX_ROWS:
             break
-    faults = chain(options.corrections.values.describe_unused(), watches.describe_doubts(is_nested=False))
+    faults = watches.describe_doubts(is_nested=False)
     refuse_file([(first_line, one) for one in islice(faults, MAX_DOUBTS)])
     return watches
 
@@ -86,7 +87,7 @@ def _watch_keys(line: int, given: Mapping[str, object], watches: KeyWatches, opt
             values = options.corrections.values.select(*names, has_known_words=known in CONSENT)
             watches[key] = Watch(
                 key,
-                known if known in CONSENT else values.find_added_field(key),
+                known if known in CONSENT else values.added_field,
                 options.subject,
                 values,
                 is_stated=is_field,
@@ -99,7 +100,7 @@ def _watch_keys(line: int, given: Mapping[str, object], watches: KeyWatches, opt
             watch.see_reason(line, cell, ((one.consent, text) for one, text in cells if one.consent))
 
 
-def _of_object(line: int, given: object, *, options: Options, watches: KeyWatches) -> Row:
+def _of_object(line: int, given: object, *, options: Options, watches: Sequence[Watch]) -> Row:
     if isinstance(given, dict) and type(given.get("external_id")) is int:
         given["external_id"] = str(given["external_id"])
     if not isinstance(given, dict):
@@ -111,11 +112,7 @@ def _of_object(line: int, given: object, *, options: Options, watches: KeyWatche
         row = with_confirmation(read_user(line, given, phones=options.phones), stated, options)
         return require_identity(row)
     others = {key: given.pop(key) for key in list(given) if plain(key) not in _FIELDS}
-    choices = [
-        (watch.consent, watch.translate(cell_of(value)))
-        for key, value in others.items()
-        if (watch := watches.get(key)) and watch.consent
-    ]
+    choices = [(str(watch.consent), watch.translate(cell_of(others.get(watch.name)))) for watch in watches]
     if options.others is OtherColumns.ATTRIBUTES and isinstance(own := given.get("attributes") or {}, dict):
         given["attributes"] = {key.removeprefix(ATTRIBUTE): one for key, one in others.items()} | own
     try:

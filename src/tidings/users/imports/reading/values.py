@@ -11,7 +11,7 @@ from tidings.kit.errors import FieldFault, invalid_field
 from tidings.users.imports.advice import advise
 from tidings.users.imports.reading.cells import is_error
 from tidings.users.imports.reading.consent import is_about_consent, is_clear
-from tidings.users.imports.reading.names import EVERYTHING, TEXTS, ColumnPart, is_about_texts
+from tidings.users.imports.reading.names import EVERYTHING, ColumnPart
 from tidings.users.readings.dates import date_of
 
 MAX_VALUE = 100
@@ -52,7 +52,10 @@ class ColumnValues:
         """The cell as it is read in a column with the field `consent`; None if its meaning is unknown."""
         if self.meanings and (stated := self._find_meaning(cell)):
             return stated
-        if not cell or (self.has_known_words and consent and not is_error(cell) and is_clear(consent, cell)):
+        if not cell:
+            # If only `yes` is explained in an unknown column, its empty cells may be the people who said no.
+            return cell if self.has_known_words or OTHER_VALUES in self.meanings else None
+        if self.has_known_words and consent and not is_error(cell) and is_clear(consent, cell):
             return cell
         return self.meanings.get(OTHER_VALUES)
 
@@ -60,11 +63,12 @@ class ColumnValues:
         own = self.meanings.get(name_value(name_value(cell).casefold()))  # `ß` becomes longer
         return own or (self.meanings.get(ANY_DATE) if looks_like_date(cell) else None)
 
-    def find_added_field(self, name: str) -> str | None:
+    @property
+    def added_field(self) -> str | None:
         """The field of a column that is only about consent because one of its values means no."""
         if self.has_known_words or set(self.meanings.values()) <= {ValueMeaning.SUBSCRIBED}:
             return None
-        return (TEXTS if is_about_texts(name) else EVERYTHING) + ColumnPart.STATUS
+        return EVERYTHING + ColumnPart.STATUS
 
 
 class StatedValues:
@@ -113,7 +117,7 @@ class ValueCounts:
     """The number of lines with each cell of a column. Beyond `most` different cells, there are `others`."""
 
     most: int
-    groups_dates: bool
+    groups_dates: bool = False
     cells: dict[str, int] = field(default_factory=dict)
     others: int = 0
     _date: str = ""
@@ -121,10 +125,12 @@ class ValueCounts:
 
     def add(self, cell: str, *, is_notable: bool = False) -> bool:
         """Count a cell, and return whether it has a count of its own. A notable one always has."""
+        if len(cell) > MAX_VALUE:
+            cell = name_value(cell)
         if self.groups_dates and looks_like_date(cell):
             self._date = self._date or cell
             cell = self._date
-        elif len(self.cells) >= self.most and cell and not is_notable:
+        elif len(self.cells) >= self.most and cell and cell not in self.cells and not is_notable:
             self.others += 1
             return False
         self.cells[cell] = self.cells.get(cell, 0) + 1
@@ -132,7 +138,7 @@ class ValueCounts:
 
     def can_sort_people(self) -> bool:
         """Whether the column divides its lines into groups: by a few values, by dates, or by empty cells."""
-        values = _count_values(self.cells.items())
+        values = self._count_values(self.cells)
         if len(values) <= 1:
             return False
         in_few = sum(count for _, count in values.most_common(FEW_VALUES))
@@ -140,18 +146,17 @@ class ValueCounts:
 
     def list_values(self, is_wanted: Callable[[str], bool] = lambda _: True) -> dict[str, int]:
         """The commonest values with their counts, but before them those with words such as `unsubscribe`."""
-        values = _count_values(one for one in self.cells.items() if is_wanted(one[0]))
+        values = self._count_values(filter(is_wanted, self.cells))
         ordered = sorted(values, key=lambda one: (not is_about_consent(one), -values[one]))
-        named = {one: values[one] for one in ordered[:MAX_NAMED_VALUES]}
+        named = {one: values[one] for one in (*ordered[:MAX_NAMED_VALUES], EMPTY_VALUE) if one in values}
         others = self.others + values.total() - sum(named.values())
         return named | {OTHER_VALUES: others} if others else named
 
-
-def _count_values(cells: Iterable[tuple[str, int]]) -> Counter[str]:
-    """The counts by value, each in its first spelling."""
-    spellings: dict[str, str] = {}
-    values = Counter[str]()
-    for cell, count in cells:
-        value = ANY_DATE if looks_like_date(cell) else name_value(cell)
-        values[spellings.setdefault(value.casefold(), value)] += count
-    return values
+    def _count_values(self, cells: Iterable[str]) -> Counter[str]:
+        """The counts of these cells by value, each in its first spelling."""
+        spellings: dict[str, str] = {}
+        values = Counter[str]()
+        for cell in cells:
+            value = ANY_DATE if cell and cell == self._date else name_value(cell)
+            values[spellings.setdefault(value.casefold(), value)] += self.cells[cell]
+        return values
