@@ -132,8 +132,12 @@ async def unsubscribe_and_return(visitor: Visitor, stack: Stack, shop: Shop) -> 
     assert await send_news() == "suppressed"
 
     # Back does not ask to send the form again.
+    await visitor.click("summary", "Change your choice")
     await visitor.follow("a", "notification settings")
     await visitor.go_back()
+    await visitor.sees("h1", "You have unsubscribed")
+    if not await visitor.texts("a"):  # some browsers keep the fold open
+        await visitor.click("summary", "Change your choice")
     await visitor.follow("a", "notification settings")
     await visitor.click("[role=group][aria-label='News and offers'] input")
     await visitor.follow("button", "Save")

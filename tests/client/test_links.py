@@ -79,6 +79,15 @@ def test_earlier_releases_can_read_links_in_emails() -> None:
     assert old.items() < new.items()
 
 
+@pytest.mark.parametrize(("category", "prefix"), [("news", "acme/"), ("marketing", None)])
+def test_workspace_in_a_link(category: str, prefix: str | None) -> None:
+    """Only the first prefix is in it. In `marketing` there is none, because 2.0 would mute it."""
+    link = read_link(
+        [SECRET], UNSUBSCRIBE, token_of(unsubscribe_path(SECRET, USER, category, topic="acme/a/1"))
+    )
+    assert (link.topic, link.is_from_workspace) == (prefix, prefix is not None)
+
+
 def test_links_in_text_messages_are_short() -> None:
     """With the channel and the phone number, a token has at most 80 characters."""
     path = unsubscribe_path(SECRET, USER, "marketing", channel=Channel.SMS, address=ADDRESSES[Channel.SMS])

@@ -83,14 +83,19 @@ async def test_choosing_without_javascript(browser, users):
     await page.get_by_role("button", name="Save").click()
     await expect(page.get_by_role("status")).to_be_visible()
     assert set(await obstacles_of(users, user_id)) == {"garden"}
+    await page.get_by_text("Change your notification settings").click()
     # Only a switch that is on has a fill, because a brand's colour can be grey.
     no_fill = ("background-color", "rgba(0, 0, 0, 0)")
     await expect(page.get_by_role("switch", name="Garden tips")).to_have_css(*no_fill)
     await expect(page.get_by_role("switch", name="Weekly recipes")).not_to_have_css(*no_fill)
     await page.get_by_role("button", name="Unsubscribe from all").click()
+    await expect(page.get_by_text("We will no longer send you emails")).to_be_visible()
+    await page.get_by_text("Change your notification settings").click()
     await expect(page.get_by_role("switch", checked=True)).to_have_count(0)
     assert set(await obstacles_of(users, user_id)) == {*NEWSLETTERS, "wine", "general", "marketing"}
     await page.get_by_role("button", name="Subscribe again").click()
+    await expect(page.get_by_text("We will no longer send you emails")).to_be_hidden()
+    await page.get_by_text("Change your notification settings").click()
     await expect(page.get_by_role("switch", name="Weekly recipes")).to_be_checked()
     assert set(await obstacles_of(users, user_id)) == {"garden"}
     assert set((await obstacles_of(users, user_id, "push")).values()) == {"no_address"}

@@ -126,7 +126,7 @@ async def add_brand(world: Stack, brand: str) -> None:
 
 @pytest.mark.usefixtures("news")
 async def test_unsubscribing_from_one_of_two_brands(world: Stack) -> None:
-    """Neither one click nor the preference centre of one brand stops emails of the other one."""
+    """Neither one click nor the preference centre of one brand stops the other one's own categories."""
     user_id = await new_person(world, "brenda")
     for brand in ("shop", "books"):
         await add_brand(world, brand)
@@ -153,7 +153,8 @@ async def test_unsubscribing_from_one_of_two_brands(world: Stack) -> None:
         assert ("From: Shop" in centre.words, "books" in centre.words.lower()) == (True, False)
         (await recipient.post(preferences, data=centre.form(channel_email=False))).raise_for_status()
     assert await outcome("news", email={"sender": "shop"}) == ("suppressed", "channel_switched_off")
-    assert await outcome("news", email={"sender": "books"}) == await outcome("books-news") == ("sent", None)
+    assert await outcome("news", email={"sender": "books"}) == ("suppressed", "category_switched_off")
+    assert await outcome("books-news") == ("sent", None)
 
 
 @pytest.mark.usefixtures("news")

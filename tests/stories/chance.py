@@ -315,7 +315,8 @@ class _Author:
             critical=self.chance(0.07),
         )
         if self.uses("topic"):
-            send = replace(send, topic=self.mostly(self.topic, TOPICS))
+            topic = self.mostly(self.topic, TOPICS)
+            send = replace(send, topic=topic, from_name="Acme" if topic.startswith("acme/") else None)
         if self.uses("several"):
             to = () if send.topic and self.chance(0.4) else self.people
             send = replace(

@@ -12,7 +12,8 @@ class Page:
     """The contents of a page. `switches` maps the name and value of each checkbox to whether it is on.
 
     `images` maps the address of each image to its text. `submits` are the names and values of the buttons,
-    `actions` the addresses that forms name, and `options` those of all lists, with whether they are selected.
+    and `options` those of all lists, with whether they are selected. `only_channel` has a button instead of a
+    checkbox, which counts as its switch.
     """
 
     language: str = ""
@@ -20,7 +21,7 @@ class Page:
     words: str = ""
     buttons: int = 0
     submits: list[tuple[str, str]] = field(default_factory=list)
-    actions: list[str] = field(default_factory=list)
+    only_channel: str | None = None
     options: dict[str, bool] = field(default_factory=dict)
     links: list[str] = field(default_factory=list)
     images: dict[str, str] = field(default_factory=dict)
@@ -33,8 +34,12 @@ class Page:
         sent: dict[str, list[str]] = {**self.hidden, "channel": [], "on": []}
         for (name, value), was_on in self.switches.items():
             kind, _, channel = value.rpartition("/")
-            if wanted.get((kind or "channel", channel), was_on):
-                sent[name].append(value)
+            is_on = wanted.get((kind or "channel", channel), was_on)
+            if value != self.only_channel:
+                sent[name] += [value] * is_on
+            elif is_on != was_on:
+                button = "channel" if is_on else "was"
+                sent[button] = [*sent[button], value]
         return sent
 
 
@@ -54,16 +59,21 @@ class _Reader(HTMLParser):
         elif tag == "img":
             self.page.images[given["src"]] = given["alt"]
         elif tag == "button":
-            self.page.buttons += 1
-            self.page.submits += [(given["name"], given["value"])] if "name" in given else []
-        elif tag == "form" and "action" in given:
-            self.page.actions.append(given["action"])
+            self._read_button(given)
         elif tag == "option":
             self.page.options[given["value"]] = "selected" in given
         elif tag == "input" and given["type"] == "checkbox":
             self.page.switches[given["name"], given["value"]] = "checked" in given
         elif tag == "input":
             self.page.hidden[given["name"]].append(given["value"])
+
+    def _read_button(self, given: dict[str, str]) -> None:
+        self.page.buttons += 1
+        if given.get("name") in {"was", "channel"}:
+            self.page.only_channel = given["value"]
+            self.page.switches["channel", given["value"]] = given["name"] == "was"
+        elif "name" in given:
+            self.page.submits.append((given["name"], given["value"]))
 
     def handle_data(self, data: str) -> None:
         if self._inside[-1:] != ["style"]:

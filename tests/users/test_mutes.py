@@ -11,6 +11,7 @@ import pytest
 
 from support.servers import SERVICE_SECRET, client_of
 from tidings.client.internal.links import (
+    MUTE,
     TEST_USER,
     UNSUBSCRIBE,
     UNSUBSCRIBED_FROM,
@@ -23,16 +24,17 @@ from tidings.client.internal.links import (
 from tidings.contracts.codes import Channel
 from tidings.contracts.followers import MAX_MUTES
 from tidings.kit.ids import new_id
-from tidings.kit.security.signed_links import InvalidLink
+from tidings.kit.security.signed_links import InvalidLink, as_text, sign
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
+from users.obstacles import obstacles_of
 from users.pages import page_of
 
 AddUser = Callable[..., Awaitable[str]]
 
 TOPIC = 'acme/<b>"site"/issue:17'
 ONE_CLICK = {"List-Unsubscribe": "One-Click"}
-NARROW = {"topic": "acme/", "category": "marketing", "channel": "email"}
+NARROW = {"topic": "acme/", "category": "general", "channel": "email"}
 
 
 @pytest.fixture(scope="module")
@@ -118,7 +120,8 @@ async def test_link(
         done = page_of(await browser.post(link, data=dict([asked.submits[position]])))
         assert "You have muted this" in done.words
         assert await mutes(users, user_id) == [{"topic": topic}]
-        assert page_of(await browser.post(link, data=dict([done.submits[position]]))) == asked
+        undone = page_of(await browser.post(link, data=dict([done.submits[position]])))
+        assert ("Your settings are saved" in undone.words, undone.submits) == (True, asked.submits)
         assert await mutes(users, user_id) == []
 
 
@@ -148,21 +151,67 @@ async def test_inert_links(users: httpx.AsyncClient, browser: httpx.AsyncClient,
 async def test_unsubscribing_in_one_workspace(
     users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser
 ) -> None:
-    """The unsubscribe page offers to mute its category and channel for the first prefix, if there is one."""
+    """Each button of the page says how far it reaches. Afterwards, the link shows what holds."""
     user_id = await add_user()
     link, flat = (
-        unsubscribe_path(SERVICE_SECRET, UUID(user_id), "marketing", topic=one) for one in (TOPIC, "a")
+        unsubscribe_path(SERVICE_SECRET, UUID(user_id), "general", topic=one) for one in (TOPIC, "a")
     )
-    assert page_of(await browser.get(flat)).actions == []
-    (action,) = page_of(await browser.get(link)).actions
-    done = page_of(await browser.post(action.removeprefix("..")))
-    contact = (await users.get(f"/users/{user_id}/contact")).json()
-    assert (contact["mutes"], contact["preferences"]["categories"]) == ([NARROW], {})
-    assert "News and offers · Email" in done.words
-    await browser.post(action.removeprefix(".."), data=dict(done.submits))
-    await browser.post(link)
-    contact = (await users.get(f"/users/{user_id}/contact")).json()
-    assert (contact["mutes"], contact["preferences"]["categories"]["marketing"]["email"]) == ([], False)
+    assert "workspace" not in page_of(await browser.get(flat)).words
+    asks = "Stop these emails? General Unsubscribe only in this workspace Unsubscribe in all workspaces"
+    in_one = (
+        "in this workspace. Other workspaces are not affected. "
+        "Unsubscribe in all workspaces Get these emails again in this workspace"
+    )
+    in_all = "in any workspace. Get these emails again, also in other workspaces"
+    for form, words, muted, stopped in [
+        ({"workspace": "1"}, in_one, [NARROW], []),
+        ({"resume": "workspace"}, asks, [], []),
+        (ONE_CLICK, in_one, [NARROW], []),
+        ({}, in_all, [NARROW], ["general"]),
+        ({"resume": "1"}, asks, [], []),
+        ({}, in_all, [], ["general"]),
+        ({"resume": "workspace"}, in_all, [], ["general"]),  # from an outdated page
+    ]:
+        await browser.post(link, data=form)
+        assert words in page_of(await browser.get(link)).words
+        assert (await mutes(users, user_id), list(await obstacles_of(users, user_id))) == (muted, stopped)
+
+
+async def test_workspace_button_at_a_shared_address(users, browser, add_user):
+    """It stops the workspace for both users, and nothing else. Only the one who pressed it can undo it."""
+    address = f"{uuid4().hex}@example.com"
+    both = [await add_user(email=address), await add_user(email=address, external_id=uuid4().hex)]
+    links = [
+        unsubscribe_path(SERVICE_SECRET, UUID(one), "general", topic=TOPIC, address=address) for one in both
+    ]
+    assert await mutes(users, both[1]) == []  # the contact is cached from here on
+    await browser.post(links[0], data={"workspace": "1"})
+    assert [(await mutes(users, one), await obstacles_of(users, one)) for one in both] == [([NARROW], {})] * 2
+    assert ["again" in page_of(await browser.get(one)).words for one in links] == [True, False]
+
+
+def link_of_2_0(user_id: str, category: str, purpose: str = UNSUBSCRIBE) -> str:
+    """A link with the prefix `acme/`, which 2.0 added whoever the sender of the email was."""
+    claims = {"u": as_text(UUID(user_id).bytes), "c": category, "t": "acme/"}
+    return f"/unsubscribe/{sign(SERVICE_SECRET, purpose, claims)}"
+
+
+@pytest.mark.parametrize("category", ["general", "marketing"])
+async def test_one_click_with_an_unknown_sender(users, browser, add_user, category):
+    """It stops the category. The page still offers the workspace, except in `marketing`."""
+    user_id = await add_user()
+    link = link_of_2_0(user_id, category)
+    assert ("only in this workspace" in page_of(await browser.get(link)).words) is (category == "general")
+    await browser.post(link, data=ONE_CLICK)
+    assert (await mutes(users, user_id), list(await obstacles_of(users, user_id))) == ([], [category])
+
+
+async def test_workspace_button_on_a_page_of_2_0(users, browser, add_user):
+    """It mutes its category and channel, and not the whole workspace."""
+    user_id = await add_user()
+    done = page_of(await browser.post(link_of_2_0(user_id, "general", MUTE)))
+    assert "Everything in \u2068acme\u2069 · General · Email" in done.words
+    assert await mutes(users, user_id) == [NARROW]
 
 
 async def test_one_click_stops_only_the_workspace(
@@ -171,7 +220,7 @@ async def test_one_click_stops_only_the_workspace(
     """A mail program's request mutes the category in the workspace, in both encodings, and is counted."""
     user_id = await add_user()
     email_id = new_id()
-    link = unsubscribe_path(SERVICE_SECRET, UUID(user_id), "marketing", topic=TOPIC, notification_id=email_id)
+    link = unsubscribe_path(SERVICE_SECRET, UUID(user_id), "general", topic=TOPIC, notification_id=email_id)
     for form in ({"files": {"List-Unsubscribe": (None, "One-Click")}}, {"data": ONE_CLICK}):
         response = await browser.post(link, **form)
         contact = (await users.get(f"/users/{user_id}/contact")).json()
@@ -188,22 +237,22 @@ async def test_one_click_without_a_mute_stops_the_category(
     if topic == "full/17":
         for half in "ab":
             await change(users, user_id, add=[{"topic": f"{half}{one}"} for one in range(MAX_MUTES // 2)])
-    link = unsubscribe_path(SERVICE_SECRET, UUID(user_id), "marketing", topic=topic)
+    link = unsubscribe_path(SERVICE_SECRET, UUID(user_id), "general", topic=topic)
     assert (await browser.post(link, data=ONE_CLICK)).status_code == 200
     preferences = (await users.get(f"/users/{user_id}/preferences")).json()
-    assert preferences["categories"]["marketing"]["email"] is False
+    assert preferences["categories"]["general"]["email"] is False
 
 
 async def click(browser: httpx.AsyncClient, user_id: str, address: str) -> None:
     """Unsubscribe in a mail program from a workspace's email."""
-    link = unsubscribe_path(SERVICE_SECRET, UUID(user_id), "marketing", topic=TOPIC, address=address)
+    link = unsubscribe_path(SERVICE_SECRET, UUID(user_id), "general", topic=TOPIC, address=address)
     assert (await browser.post(link, data=ONE_CLICK)).status_code == 200
 
 
 async def is_stopped(users: httpx.AsyncClient, user_id: str) -> bool:
     """Whether the emails of `click` are off for a user."""
     contact = (await users.get(f"/users/{user_id}/contact")).json()
-    opted_out = contact["preferences"]["categories"].get("marketing", {}).get("email") is False
+    opted_out = contact["preferences"]["categories"].get("general", {}).get("email") is False
     return opted_out or NARROW in contact["mutes"]
 
 
@@ -269,16 +318,17 @@ async def test_one_click_outlives_a_merge_and_an_erasure(users, browser, add_use
 async def test_unsubscribe_page_shows_a_muted_workspace(
     users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser, mute: dict
 ) -> None:
-    """If the workspace is already muted, the page offers to unmute it instead of muting it again."""
+    """If the workspace is already muted, the page offers to get these emails again, and no others."""
     user_id = await add_user()
     await change(users, user_id, add=[mute, {"topic": "other/"}])
-    page = page_of(
-        await browser.get(unsubscribe_path(SERVICE_SECRET, UUID(user_id), "marketing", topic=TOPIC))
-    )
-    assert ("Everything in" in page.words, "only in" in page.words) == (True, False)
-    (action,) = page.actions
-    await browser.post(action.removeprefix(".."), data=dict(page.submits))
-    assert await mutes(users, user_id) == [{"topic": "other/"}]
+    link = unsubscribe_path(SERVICE_SECRET, UUID(user_id), "general", topic=TOPIC)
+    page = page_of(await browser.get(link))
+    assert ("You have unsubscribed" in page.words, "only in" in page.words) == (True, False)
+    after = page_of(await browser.post(link, data=dict(page.submits)))
+    assert "You will get these emails again" in after.words
+    switches = (await users.get(f"/users/{user_id}/choices?topic=acme/")).json()["preferences"]["categories"]
+    assert (switches["general"]["email"], switches["marketing"]["email"]) == (True, mute == NARROW)
+    assert {"topic": "other/"} in await mutes(users, user_id)
 
 
 @pytest.mark.parametrize("topic", ["https://example.com/17", "/issues/7", "a//b"])
@@ -287,7 +337,7 @@ async def test_prefixes_without_a_name_are_not_offered(
 ) -> None:
     """Neither the scheme of a URL nor the first slash of a path gets a button."""
     user_id = UUID(await add_user())
-    page = page_of(await browser.get(unsubscribe_path(SERVICE_SECRET, user_id, "marketing", topic=topic)))
+    page = page_of(await browser.get(unsubscribe_path(SERVICE_SECRET, user_id, "general", topic=topic)))
     assert ("only in" in page.words) is (topic == "a//b")
     page = page_of(await browser.get(mute_path(SERVICE_SECRET, user_id, topic)))
     assert page.words.count("Everything in") == 1
@@ -298,7 +348,7 @@ async def test_pages_show_no_bare_ids(browser: httpx.AsyncClient, add_user: AddU
     """Words stand for a topic of UUIDs or numbers, and each of its prefixes has its own."""
     user_id = UUID(await add_user())
     topic = f"{bare}/{bare}/{bare}"
-    link = unsubscribe_path(SERVICE_SECRET, user_id, "marketing", topic=topic)
+    link = unsubscribe_path(SERVICE_SECRET, user_id, "general", topic=topic)
     assert "Unsubscribe only in this workspace" in page_of(await browser.get(link)).words
     muted = page_of(await browser.post(mute_path(SERVICE_SECRET, user_id, topic))).words
     assert "This topic Unmute Everything in this section Mute Everything in this workspace Mute" in muted
@@ -329,7 +379,7 @@ async def test_mutes_without_names_differ(
 async def test_preference_centre(
     users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser
 ) -> None:
-    """The page lists mutes. A button removes one, and changes no preferences; saving removes none."""
+    """The page lists mutes. Saving removes none. Sent without switches, as by 2.0, a button turns none."""
     user_id = await add_user()
     await change(users, user_id, add=[NARROW, {"topic": TOPIC}])
     link = preferences_path(SERVICE_SECRET, UUID(user_id))
@@ -337,6 +387,17 @@ async def test_preference_centre(
     after = page_of(await browser.post(link, data=dict(page.submits[1:])))
     assert (TOPIC in page.words, TOPIC in after.words, after.switches) == (True, False, page.switches)
     assert await mutes(users, user_id) == [NARROW]
+
+
+async def test_unmuting_saves_the_switches(users, browser, add_user):
+    """A switch that was turned off before a mute is removed is stored too."""
+    user_id = await add_user()
+    await change(users, user_id, add=[NARROW])
+    link = preferences_path(SERVICE_SECRET, UUID(user_id))
+    page = page_of(await browser.get(link))
+    after = page_of(await browser.post(link, data=page.form(marketing_email=False) | dict(page.submits)))
+    assert after.switches == page.switches | {("on", "marketing/email"): False}
+    assert await mutes(users, user_id) == []
 
 
 async def test_wildcard_is_refused(users: httpx.AsyncClient, add_user: AddUser) -> None:

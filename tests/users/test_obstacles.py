@@ -117,7 +117,8 @@ async def test_push_switch_of_a_sender_without_categories(users, ada, address, i
     await register(users, ada, uuid4().hex)
     await save(users, ada, address, invoices, channel_push=False, channel_email=False)
     assert set(await obstacles_of(users, ada, "push")) == {"general", "marketing"}
-    assert await obstacles_of(users, ada) == {}
+    assert set((await obstacles_of(users, ada, "push")).values()) == {"sender_switched_off"}
+    assert set((await obstacles_of(users, ada)).values()) == {"category_switched_off"}
     await save(users, ada, address, invoices, channel_push=True)
     assert await obstacles_of(users, ada, "push") == {}
 

@@ -98,11 +98,10 @@ async def test_preference_centre_of_a_phone_number(users, add_user):
     assert not await wanted(users, await add_user(phone=phone), "sms")
 
 
-@pytest.mark.parametrize("category", [None, "marketing"], ids=["mute link", "workspace button"])
-async def test_muting_leads_to_the_preference_centre(users, add_user, address, erased, category):
+async def test_muting_leads_to_the_preference_centre(users, add_user, address, erased):
     """A mute needs a user, and must not turn into an opt-out from everything."""
     other = await add_user(email=address)
-    path = mute_path(SERVICE_SECRET, erased, "workspace:4/", address=address, category=category)
+    path = mute_path(SERVICE_SECRET, erased, "workspace:4/", address=address)
     for answer, status in ((await users.get(path), 200), (await users.post(path), 410)):
         page = page_of(answer)
         assert (answer.status_code, page.buttons) == (status, 0)

@@ -9,6 +9,7 @@ import pytest
 
 from support.servers import SERVICE_SECRET
 from tidings.client.internal.links import preferences_path, unsubscribe_path
+from users.obstacles import obstacles_of
 from users.pages import Page, page_of
 
 AddUser = Callable[..., Awaitable[str]]
@@ -81,7 +82,7 @@ async def test_unsubscribing_from_one_brand(
 
 
 async def test_preference_centre_of_one_brand(users: httpx.AsyncClient, user_id: UUID) -> None:
-    """It shows the brand's categories and the shared ones, and its switches only concern this brand."""
+    """It shows the brand's categories and the shared ones, and its channels only concern this brand."""
     page = await centre(users, user_id, "shop")
     assert ("on", "shop-news/email") in page.switches
     assert ("on", "marketing/email") in page.switches
@@ -93,24 +94,68 @@ async def test_preference_centre_of_one_brand(users: httpx.AsyncClient, user_id:
     saved = page_of(await users.post(path, data=page.form(channel_email=False)))
     assert not saved.switches["channel", "email"]
     after = await choices(users, user_id)
-    assert (after["email"], after["categories"]) == (
-        True,
-        {
-            "sender:shop": {
-                "email": False,
-                "push": None,
-                "inbox": None,
-                "sms": None,
-                "chat": None,
-                "every": None,
-            }
-        },
-    )
+    off = {name for name, choice in after["categories"].items() if choice["email"] is False}
+    assert (after["email"], off) == (True, {"sender:shop", "shop-news", "general", "marketing"})
     for other in ("books", None):
         assert (await centre(users, user_id, other)).switches["channel", "email"]
 
     await users.post(path, data=saved.form(channel_email=True))
     assert (await centre(users, user_id, "shop")).switches["channel", "email"]
+
+
+async def save(users: httpx.AsyncClient, user_id: UUID, **turned: bool) -> Page:
+    """Save the shop's preference centre."""
+    form = (await centre(users, user_id, "shop")).form(**turned)
+    return page_of(await users.post(preferences_path(SERVICE_SECRET, user_id, "shop"), data=form))
+
+
+@pytest.mark.parametrize("has_device", [False, True], ids=["the button", "the channel's switch"])
+async def test_leaving_a_brand_stops_what_its_page_lists(users, user_id, has_device):
+    """The page says so. No other sender can send these categories, but each still sends its own."""
+    if has_device:
+        device = {"provider": "fcm", "token": user_id.hex}
+        (await users.post(f"/users/{user_id}/tokens", json=device)).raise_for_status()
+    page = await centre(users, user_id, "shop")
+    assert ("applies to other senders" in page.words, page.only_channel is None) == (True, has_device)
+    await save(users, user_id, channel_email=False)
+    assert set(await obstacles_of(users, user_id)) == {"shop-news", "general", "marketing"}
+    assert set((await obstacles_of(users, user_id, "push")).values()) <= {"no_address"}
+
+
+@pytest.mark.parametrize("way_back", ["page", "link"])
+@pytest.mark.parametrize("is_saved", [True, False])
+async def test_returning_to_a_brand_keeps_other_choices(users, user_id, is_saved, way_back):
+    """A category that the recipient has turned off, before leaving or in the same form, stays off."""
+    if is_saved:
+        await save(users, user_id, marketing_email=False)
+    form = (await centre(users, user_id, "shop")).form(marketing_email=False, channel_email=False)
+    for _ in range(2):
+        await users.post(preferences_path(SERVICE_SECRET, user_id, "shop"), data=form)
+    if way_back == "page":
+        await save(users, user_id, channel_email=True)
+    else:
+        await users.post(unsubscribe_path(SERVICE_SECRET, user_id, None, "shop"), data={"resume": "1"})
+    assert set(await obstacles_of(users, user_id)) == {"marketing"}
+
+
+async def test_returning_to_a_brand_twice(users, user_id):
+    """A recipient who came back for one category, and left again, gets only that one back."""
+    await save(users, user_id, channel_email=False)
+    await save(users, user_id, general_email=True)
+    await save(users, user_id, channel_email=False)
+    await save(users, user_id, channel_email=True)
+    assert set(await obstacles_of(users, user_id)) == {"shop-news", "marketing"}
+
+
+async def test_category_added_after_leaving_a_brand(users, user_id):
+    """One that is off by default does not come on when the recipient returns."""
+    await save(users, user_id, channel_email=False)
+    category = {"name": "Sales", "sender": "shop", "email": False}
+    (await users.put("/categories/sales", json=category)).raise_for_status()
+    await save(users, user_id, channel_email=True)
+    stopped = set(await obstacles_of(users, user_id))
+    await users.delete("/categories/sales")
+    assert stopped == {"sales"}
 
 
 async def test_link_for_all_emails_of_one_brand(users: httpx.AsyncClient, user_id: UUID) -> None:

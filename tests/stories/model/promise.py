@@ -59,6 +59,7 @@ class Message:
     """Otherwise its unsubscribe link only covers the address, because the user had confirmed another."""
     state: State = State.WAITING
     topic: str | None = None
+    from_name: str | None = None
     named: Place | None = None
     """The address in the request."""
     follows_account: bool = False
@@ -122,7 +123,10 @@ class Message:
 
     @property
     def workspace(self) -> str | None:
-        """The first prefix of the topic. For a digest, all events must have it."""
+        """The first prefix of the topic, if the email has a From name. A digest's events must share both."""
+        names = {one.from_name for one in self.events or [self]}
+        if len(names) > 1 or None in names:
+            return None
         topics = [one.topic or "" for one in self.events or [self]]
         prefixes = {topic[: topic.find("/") + 1] for topic in topics}
         return (prefixes.pop() or None) if len(prefixes) == 1 else None

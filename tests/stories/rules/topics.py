@@ -14,6 +14,8 @@ from stories.steps.facts import (
 )
 from stories.steps.sending import Send
 
+FROM_ACME = Send("first", topic="acme/a", from_name="Acme")
+
 TOPICS = [
     story(
         "a mute of a topic", *on_topics("acme/a", "acme/ab", "acme/a/b", at="night"), Mute("ada", "acme/a")
@@ -35,20 +37,24 @@ TOPICS = [
     ),
     story(
         "one click stops one workspace",
-        *[Send("first", topic="acme/a"), Unsubscribe("ada"), *on_topics("acme/b", "other/a", None)],
+        *[FROM_ACME, Unsubscribe("ada"), *on_topics("acme/b", "other/a", None)],
+    ),
+    story(
+        "one click stops the category if the sender is not a workspace",
+        *[Send("first", topic="carts/17"), Unsubscribe("ada"), *on_topics("carts/18", "other/a", None)],
     ),
     story(
         "one click stops a later user at the address",
-        *[Send("first", topic="acme/a"), Unsubscribe("ada"), Move("bo", ("ada",)), Follow("bo", "acme/b")],
+        *[FROM_ACME, Unsubscribe("ada"), Move("bo", ("ada",)), Follow("bo", "acme/b")],
         *[*on_topics("acme/b", "other/a", to=("bo",)), Send("n", (), topic="acme/b")],
     ),
     story(
         "one click after an erasure stops every workspace",
-        *[Send("m", topic="acme/a"), Erase("ada"), Unsubscribe("ada"), Store("ada"), Send("n", topic="b/a")],
+        *[FROM_ACME, Erase("ada"), Unsubscribe("ada"), Store("ada"), Send("n", topic="b/a")],
     ),
     story(
         "one click outlives an erasure",
-        *[Send("m", topic="acme/a"), Unsubscribe("ada"), Erase("ada")],
+        *[FROM_ACME, Unsubscribe("ada"), Erase("ada")],
         *[Store("ada"), Send("n", topic="acme/a")],
     ),
     story(

@@ -22,6 +22,7 @@ class Send(Step):
     channel: str = "email"
     category: str = "news"
     topic: str | None = None
+    from_name: str | None = None
     actor: str | None = None
     by: str = "id"
     """How `to` names a person: by our `id`, the `user id` of Tidings, the `address`, or `id and address`."""
@@ -84,6 +85,7 @@ class Send(Step):
     def body(self, app, world) -> dict:
         to = [app.recipient(one, places, self.by) for one, places in self.addresses(world).items()]
         fallback = given(channel=self.fallback, after_seconds=int(FALLBACK_AFTER * 3600), unless=self.unless)
+        copies = self.copy and [app.address(Place("email", self.copy))]
         return app.content(self.name, self.category, sender=self.sender, valid=self.valid) | given(
             to=to[0] if len(to) == 1 else to or {"followers": True},
             channel=self.channel,
@@ -93,7 +95,7 @@ class Send(Step):
             fallback=self.fallback and fallback,
             expires_at=app.just_before(self.expires),
             priority="critical" if self.critical else None,
-            email=self.copy and {"cc": [app.address(Place("email", self.copy))]},
+            email=given(cc=copies, from_name=self.from_name if "email" in self.channels else None) or None,
             dedupe_key=app.own(self.key),
             dedupe_seconds=self.key and int(DEDUPE_WINDOW * 3600),
             replace_key=app.own(self.replaces),
@@ -205,6 +207,7 @@ class Send(Step):
             accepted=world.now,
             due=due,
             topic=self.topic,
+            from_name=self.from_name,
             named=named,
             follows_account=self.by == "id and address"
             and not any(map(mailbox_of, self.to))

@@ -4,6 +4,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
+from typing import Final
 from uuid import UUID
 
 import msgspec
@@ -42,13 +43,16 @@ _TEST_USER_BYTES = TEST_USER.bytes
 ENGAGEMENT_LIFETIME = timedelta(days=30)
 """A push service keeps a message for at most 28 days. Later clicks are of no interest."""
 
+MARKETING: Final = "marketing"
+"""The category that has no workspaces. A recipient who stops one offer expects no others."""
+
 _MAX_PREFIX_BYTES = 100
 """A longer prefix could make `List-Unsubscribe` too long for a line of a header."""
 
 # One letter each, and ids of 22 characters, so that links stay short.
 _USER, _CATEGORY, _SENDER, _ADDRESS, _TOPIC = "u", "c", "s", "a", "t"
 _NOTIFICATION, _DEVICE, _EXPIRES = "n", "d", "x"
-_ADDRESS_ONLY = "o"
+_ADDRESS_ONLY, _FROM_WORKSPACE = "o", "w"
 
 _IN_TEXT = re.compile(rf"((?:{UNSUBSCRIBE}|{PREFERENCES})(?:/|%2[Ff]))((?:[A-Za-z0-9_-]|%5[Ff]){{40,}})")
 _BLANK = re.compile("x{40,}")
@@ -69,6 +73,9 @@ class RecipientLink(msgspec.Struct, frozen=True):
     got it. A link in an old email may have neither, and its channel is then email. `topic` is the topic or
     prefix that the page offers to mute. Only links in emails have a `notification_id`. With `address_only`,
     the link acts for the address, and must neither open nor change the user's preferences.
+
+    `is_from_workspace`: the email was sent in the name of the workspace in `topic`. Links that 2.0 wrote
+    have a `topic` whoever sent them, so the topic alone does not tell.
     """
 
     user_id: UUID
@@ -79,6 +86,7 @@ class RecipientLink(msgspec.Struct, frozen=True):
     topic: str | None = None
     notification_id: UUID | None = None
     address_only: bool = False
+    is_from_workspace: bool = False
 
 
 class _Content(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True):
@@ -95,6 +103,7 @@ class _Content(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True)
     topic: str | None = None
     notification: UUID | None = None
     address_only: bool = False
+    is_from_workspace: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,16 +130,20 @@ def unsubscribe_path(
 
     GET shows a page and changes nothing. POST unsubscribes immediately (RFC 8058), so the URL can be used in
     `List-Unsubscribe`. `sender` is the id of the sender of the message; None is the category's. The `address`
-    that gets the message is encrypted. For an email with a `topic`, a mail program turns the category off
-    only for the topic's first prefix, and the page offers that too. Results count the unsubscription for
-    `notification_id`.
+    that gets the message is encrypted. Results count the unsubscription for `notification_id`.
+
+    Pass the `topic` only for an email in the name of a workspace, which is the topic's first prefix. Except
+    in `MARKETING`, a mail program then turns the category off there alone, and the page offers that too.
     """
-    prefix = next(iter(prefixes_of(topic)), None) if topic and channel is Channel.EMAIL else None
+    has_workspaces = channel is Channel.EMAIL and category != MARKETING
+    prefix = next(iter(prefixes_of(topic)), None) if topic and has_workspaces else None
     if prefix and len(prefix.encode()) > _MAX_PREFIX_BYTES:
         prefix = None
     if notification_id and user_id == TEST_USER:
         notification_id = TEST_USER  # an inert link is as long as the real one
-    link = RecipientLink(user_id, category, sender, channel, address, prefix, notification_id, address_only)
+    link = RecipientLink(
+        user_id, category, sender, channel, address, prefix, notification_id, address_only, bool(prefix)
+    )
     return _build_signed_path(secret, UNSUBSCRIBE, link)
 
 
@@ -142,13 +155,12 @@ def mute_path(
     *,
     channel: Channel = Channel.EMAIL,
     address: str | None = None,
-    category: str | None = None,
 ) -> str:
     """The path for muting a topic or one of its prefixes, below the gateway's public URL.
 
-    GET shows a page and changes nothing. With a `category`, only that category on the `channel` is muted.
+    GET shows a page and changes nothing.
     """
-    return _build_signed_path(secret, MUTE, RecipientLink(user_id, category, sender, channel, address, topic))
+    return _build_signed_path(secret, MUTE, RecipientLink(user_id, None, sender, channel, address, topic))
 
 
 def preferences_path(
@@ -197,6 +209,7 @@ def read_link(secrets: Sequence[str], purpose: str, token: str) -> RecipientLink
         content.topic,
         content.notification,
         content.address_only,
+        content.is_from_workspace,
     )
 
 
@@ -263,15 +276,16 @@ def _build_signed_path(secret: str, purpose: str, link: RecipientLink) -> str:
             _TOPIC: link.topic,
             _NOTIFICATION: None if link.notification_id is None else _encode_uuid(link.notification_id),
             _ADDRESS_ONLY: "" if link.address_only else None,
+            _FROM_WORKSPACE: "" if link.is_from_workspace else None,
         }
         token = sign(secret, purpose, {name: value for name, value in claims.items() if value is not None})
     else:
-        content = _Content(
-            user, link.channel, link.category, sealed, link.sender, link.topic, None, link.address_only
-        )
-        fields = msgspec.structs.astuple(content)
-        if not link.address_only:
-            fields = fields[: -2 if link.topic else -3]
+        # The fields of `_Content`, without those at its end that have their defaults.
+        fields: tuple[object, ...] = (user, link.channel, link.category, sealed, link.sender)
+        if link.address_only:
+            fields += (link.topic, None, True)
+        elif link.topic:
+            fields += (link.topic,)
         token = sign_bytes(secret, purpose, msgspec.msgpack.encode(fields))
     page = UNSUBSCRIBE if purpose == MUTE else purpose
     # Some networks change underscores in text messages.
@@ -305,9 +319,8 @@ def _decode_content(encoded: bytes) -> _Content:
         user = _decode_uuid(found[_USER]).bytes
         category, sender, topic = map(found.get, (_CATEGORY, _SENDER, _TOPIC))
         notification = _decode_uuid(found[_NOTIFICATION]) if _NOTIFICATION in found else None
-        return _Content(
-            user, Channel.EMAIL, category, sealed, sender, topic, notification, _ADDRESS_ONLY in found
-        )
+        flags = (_ADDRESS_ONLY in found, _FROM_WORKSPACE in found)
+        return _Content(user, Channel.EMAIL, category, sealed, sender, topic, notification, *flags)
     except (KeyError, ValueError, msgspec.DecodeError) as error:
         raise InvalidLink("The token names no user") from error
 

@@ -5,6 +5,7 @@ from uuid import UUID
 
 from tidings.client.internal.links import mute_path, preferences_path, unsubscribe_path
 from tidings.contracts.codes import Channel
+from tidings.contracts.digests import BRAND
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.senders import DEFAULT_SENDER
 from tidings.contracts.templates import MUTE_URL
@@ -68,7 +69,7 @@ class RecipientLinks:
             brand,
             channel=channel,
             address=address,
-            topic=topic,
+            topic=topic if _is_from_workspace(message) else None,
             notification_id=message.notification_id,
         )
         links["unsubscribe_url"] = self._public_url + path
@@ -76,3 +77,12 @@ class RecipientLinks:
             path = mute_path(secret, user_id, topic, brand, channel=channel, address=address)
             links[MUTE_URL] = self._public_url + path
         return links
+
+
+def _is_from_workspace(message: DeliveryMessage) -> bool:
+    """Whether the recipient sees a workspace as the sender. A topic alone, such as `carts/17`, names none."""
+    if isinstance(message.variables.get(BRAND), dict):
+        return True
+    email = message.email
+    # With `from_name_for`, the name is that of the application's own From line, as SMTP and Django pass it.
+    return email is not None and bool(email.from_address or (email.from_name and not email.from_name_for))

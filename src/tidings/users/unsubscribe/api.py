@@ -1,9 +1,10 @@
-"""Pages that a signed link opens to whoever holds it: there is no login, and so no cookie to be misused."""
+"""Pages that a signed link opens to whoever holds it: there is no login, and so no session to be misused."""
 
 from collections import Counter
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 from http import HTTPStatus
+from secrets import token_hex
 from typing import Any
 from urllib.parse import quote
 from zoneinfo import ZoneInfo
@@ -35,7 +36,10 @@ from tidings.users.unsubscribe.words import Language, Words, filled, is_bare_id,
 MAX_FORM_BYTES = 64 * 1024
 RESUME = "resume"
 """The name of the button that undoes. Mail programs and a form without it unsubscribe."""
+WORKSPACE = "workspace"
+"""The name of the button that unsubscribes in one workspace, and the value of the one that undoes that."""
 SAVED = "saved"
+"""The flag of the page that answers a form. That page folds its buttons away (`pages/parts.html`)."""
 ONE_CLICK = "List-Unsubscribe"
 """The field that mail programs send."""
 
@@ -91,16 +95,15 @@ async def ask(token: FromPath[str], request: PageRequest, preference_centre: Cen
     visit = await preference_centre.open(UNSUBSCRIBE, token)
     if visit.offered:
         return await _mute_page(request, visit, preference_centre)
-    resumed = RESUME in request.query_params and visit.gets_them
-    return await _unsubscribe_page(request, visit, preference_centre, resumed=resumed)
+    return await _unsubscribe_page(request, visit, preference_centre)
 
 
 @routes.post("/unsubscribe/{token:str}")
 async def stop(token: FromPath[str], request: PageRequest, preference_centre: Centre) -> Response[str]:
     """Stop at once: for the page's button, and for mail programs (RFC 8058), whose form may be multipart.
 
-    The page that says so has a button to undo it, which comes here too. A mail program shows no page on which
-    the recipient could choose, so it stops only the workspace of the email, if there is one.
+    The page that says so has a button to undo it, which comes here too. A mail program stops the sender that
+    the recipient sees: the workspace if the email was sent in its name, and otherwise the category.
     """
     try:
         response = await _apply_link(token, request, preference_centre)
@@ -110,15 +113,23 @@ async def stop(token: FromPath[str], request: PageRequest, preference_centre: Ce
     form = await request.form()
     if ONE_CLICK in form:  # RFC 8058 forbids a redirect, even if the mail program runs in a browser
         return response
-    return _redirect_browser(request, response, token, RESUME if RESUME in form else "")
+    return _redirect_browser(request, response, token)
 
 
-def _redirect_browser(request: PageRequest, response: Response[str], token: str, done: str) -> Response[str]:
+def _redirect_browser(request: PageRequest, response: Response[str], token: str) -> Response[str]:
     """Make a browser get the result of its form, so that Back does not ask to send the form again."""
     if request.headers.get("sec-fetch-mode") == "navigate" and response.status_code == HTTPStatus.OK:
         response.status_code = HTTPStatus.SEE_OTHER
-        response.set_header("Location", f"./{quote(token, safe='')}{done and f'?{done}=1'}")
+        response.set_header("Location", f"./{quote(token, safe='')}?{SAVED}=1")
+        # After Back, Chrome shows earlier pages from memory despite `no-store`, unless a cookie has changed.
+        # Nothing reads this one.
+        response.set_cookie("tidings_saved", token_hex(4), max_age=1, httponly=True, samesite="strict")
     return response
+
+
+def _is_result(request: PageRequest) -> bool:
+    """Whether the page answers a form, directly or after the redirect."""
+    return request.method == "POST" or SAVED in request.query_params
 
 
 async def _apply_link(token: str, request: PageRequest, preference_centre: PreferenceCentre) -> Response[str]:
@@ -127,15 +138,16 @@ async def _apply_link(token: str, request: PageRequest, preference_centre: Prefe
     if visit.offered:
         return await _apply_mute_form(request, visit, preference_centre)
     if RESUME in form:
-        after = await preference_centre.resume(visit)
-        return await _unsubscribe_page(request, after, preference_centre, resumed=after.gets_them)
+        resume = (
+            preference_centre.resume_in_workspace if form[RESUME] == WORKSPACE else preference_centre.resume
+        )
+        return await _unsubscribe_page(request, await resume(visit), preference_centre)
     one_click = form.get(ONE_CLICK) == "One-Click"
-    if one_click and await preference_centre.stop_in_workspace(visit):
-        response = _render_muted_notice(request, visit, preference_centre)
+    if one_click or WORKSPACE in form:
+        after = await preference_centre.stop_in_workspace(visit, one_click=one_click)
     else:
-        after = await preference_centre.stop(visit, one_click=one_click)
-        status = 409 if visit.always_gets else 200
-        response = await _unsubscribe_page(request, after, preference_centre, status)
+        after = await preference_centre.stop(visit, one_click=False)
+    response = await _unsubscribe_page(request, after, preference_centre, 409 if visit.always_gets else 200)
     # This is also set if they were already off, so that a repeated request is counted if the first was not.
     if visit.notification_id and not visit.always_gets:
         response.set_header(UNSUBSCRIBED_FROM, str(visit.notification_id))
@@ -148,7 +160,7 @@ async def show_preferences(
 ) -> Response[str]:
     """The preference centre."""
     visit = await preference_centre.open(PREFERENCES, token)
-    return await _preferences_page(request, visit, preference_centre, saved=SAVED in request.query_params)
+    return await _preferences_page(request, visit, preference_centre)
 
 
 @routes.post("/preferences/{token:str}")
@@ -159,8 +171,8 @@ async def save_preferences(
     form = await request.form()
     visit = await preference_centre.open(PREFERENCES, token)
     after = await preference_centre.save(visit, submitted(form))
-    response = await _preferences_page(request, after, preference_centre, saved=True)
-    return _redirect_browser(request, response, token, SAVED)
+    response = await _preferences_page(request, after, preference_centre)
+    return _redirect_browser(request, response, token)
 
 
 async def _apply_mute_form(
@@ -197,28 +209,19 @@ async def _mute_page(
     elif any(mute_id(one) in held for one in visit.offered):
         heading = words.muted
         text = words.muted_explained
+    elif _is_result(request):
+        heading = language.words.saved
+        text = ""
     values = {
         "heading": heading,
         "text": text,
         "asks": heading == words.ask,
+        "is_result": _is_result(request),
         "address": visit.address,
         "mutes": [_mute_row(one, visit, language, is_on=mute_id(one) in held) for one in visit.offered],
         "preferences_url": preferences_url,
     }
     return page("mute.html", language, values, sender=visit.sender, status=409 if is_full else 200)
-
-
-def _render_muted_notice(
-    request: PageRequest, visit: RecipientVisit, centre: PreferenceCentre
-) -> Response[str]:
-    language = _choose_language(request, visit.user.locale)
-    words = language.words.topics
-    values = {
-        "heading": words.muted,
-        "text": words.muted_explained,
-        "url": f"..{centre.preferences_path(visit)}",
-    }
-    return page("notice.html", language, values, sender=visit.sender)
 
 
 def _mute_row(mute: Mute, visit: RecipientVisit, language: Language, *, is_on: bool) -> dict[str, object]:
@@ -235,60 +238,78 @@ def _mute_row(mute: Mute, visit: RecipientVisit, language: Language, *, is_on: b
 
 
 async def _unsubscribe_page(
-    request: PageRequest,
-    visit: RecipientVisit,
-    centre: PreferenceCentre,
-    status: int = 200,
-    *,
-    resumed: bool = False,
+    request: PageRequest, visit: RecipientVisit, centre: PreferenceCentre, status: int = 200
 ) -> Response[str]:
     language = _choose_language(request, visit.user.locale).about(visit.channel)
-    heading, text = (language.words.resumed, None) if resumed else _heading_and_text(visit, language.words)
-    asks = visit.gets_them and not visit.always_gets
-    only_in = None
-    mutes = []
-    if asks and visit.workspace and visit.category:
-        mutes = [
-            _mute_row(one, visit, language, is_on=True)
-            for one in await centre.mutes(visit)
-            if one.applies_to(visit.workspace, visit.category.id, visit.channel)
-        ]
-        only_in = {
-            "label": language.words.topics.label_only_in(visit.workspace),
-            "url": f"..{centre.mute_path(visit, visit.workspace, visit.category)}",
-        }
+    is_result = _is_result(request) and not visit.always_gets
+    heading, text = _heading_and_text(visit, language.words, is_result=is_result)
     values = {
         "heading": filled(heading, sender=visit.sender.name),
         "text": text and filled(text, sender=visit.sender.name),
         "address": visit.address,
         "channel": None if visit.channel is Channel.EMAIL else language.channels[visit.channel],
         "category": named(visit.category, language, visit.user.locale) if visit.category else None,
-        "asks": asks,
-        "only_in": only_in,
-        "mutes": mutes,
-        "offers_undo": visit.can_resume and not visit.always_gets,
-        "resume": RESUME,
+        "is_result": is_result,
+        "buttons": await _list_buttons(visit, centre, language.words),
         # Relative, so that it is also right where a proxy serves the gateway below a path of its own.
         "preferences_url": None if visit.address_only else f"..{centre.preferences_path(visit)}",
     }
     return page("unsubscribe.html", language, values, sender=visit.sender, status=status)
 
 
-def _heading_and_text(visit: RecipientVisit, words: Words) -> tuple[str, str]:
+async def _list_buttons(
+    visit: RecipientVisit, centre: PreferenceCentre, words: Words
+) -> list[dict[str, object]]:
+    """The buttons of the unsubscribe page. If there is a workspace, each says how far it reaches."""
+    topics = words.topics
+    if visit.always_gets:
+        return []
+    if not visit.gets_them:
+        label = topics.resume_everywhere if visit.workspace else words.resume
+        return [{"label": label, "name": RESUME, "value": "1"}] if visit.can_resume else []
+    if visit.workspace is None:
+        return [{"label": words.unsubscribe, "is_main": True}]
+    everywhere: dict[str, object] = {"label": topics.all_workspaces}
+    if not visit.is_workspace_muted:
+        return [
+            {"label": topics.only_this_workspace, "name": WORKSPACE, "value": "1", "is_main": True},
+            everywhere,
+        ]
+    # Another user with the address may have muted the workspace, and only that user can undo it.
+    is_own = any(
+        mute.applies_to(visit.workspace, one.id, visit.channel)
+        for mute in await centre.mutes(visit)
+        for one in visit.linked_categories
+    )
+    undo: dict[str, object] = {"label": topics.resume_in_workspace, "name": RESUME, "value": WORKSPACE}
+    return [everywhere, undo] if is_own else [everywhere]
+
+
+def _heading_and_text(visit: RecipientVisit, words: Words, *, is_result: bool) -> tuple[str, str | None]:
+    """What holds now. If the messages arrive, the page asks whether to stop them, unless it is a result."""
     if visit.always_gets:
         return words.always_sent, words.always_sent_explained
-    only_sender = _is_one_of_several(visit.sender)
-    match visit.gets_them, visit.category:
-        case True, None if only_sender:
-            return words.stop_sender, words.sender_explained
-        case True, None:
-            return words.stop_email, words.email_explained
-        case True, _:
-            return words.stop_category, words.category_explained
-        case False, None:
-            return words.stopped, words.sender_stopped if only_sender else words.email_stopped
-        case _:
-            return words.stopped, words.category_stopped
+    if not visit.gets_them:
+        return words.stopped, _explain_stop(visit, words)
+    if visit.is_workspace_muted:
+        return words.stopped, words.topics.stopped_in_workspace
+    if is_result:
+        return words.resumed, None
+    return _ask_to_stop(visit, words)
+
+
+def _ask_to_stop(visit: RecipientVisit, words: Words) -> tuple[str, str | None]:
+    if visit.category:
+        return words.stop_category, None if visit.workspace else words.category_explained
+    if _is_one_of_several(visit.sender):
+        return words.stop_sender, words.sender_explained
+    return words.stop_email, words.email_explained
+
+
+def _explain_stop(visit: RecipientVisit, words: Words) -> str:
+    if visit.category:
+        return words.topics.stopped_everywhere if visit.workspace else words.category_stopped
+    return words.sender_stopped if _is_one_of_several(visit.sender) else words.email_stopped
 
 
 def _is_one_of_several(sender: PageSender) -> bool:
@@ -297,7 +318,7 @@ def _is_one_of_several(sender: PageSender) -> bool:
 
 
 async def _preferences_page(
-    request: PageRequest, visit: RecipientVisit, centre: PreferenceCentre, *, saved: bool
+    request: PageRequest, visit: RecipientVisit, centre: PreferenceCentre
 ) -> Response[str]:
     language = _choose_language(request, visit.user.locale)
     words = language.words
@@ -308,7 +329,8 @@ async def _preferences_page(
     unrelated = newsletters.others - {visit.category.id} if visit.category else newsletters.others
     optional = [_category_row(one, visit, language) for one in visit.categories if not one.required]
     values = {
-        "saved": saved,
+        "is_result": _is_result(request),
+        "stopped": _explain_stopped_channel(channels, visit, language),
         "address": visit.address,
         "channels": channels,
         "only_channel": channels[0] if len(channels) == 1 else None,
@@ -324,11 +346,23 @@ async def _preferences_page(
                 words.sender_channels if only_sender else words.channels, sender=visit.sender.name
             ),
             "stop": filled(words.stop_all_of if only_sender else words.stop_all, sender=visit.sender.name),
+            "description": words.other_senders_too if visit.sender.others else None,
             "switches": _list_switches(None, visit, language),
         },
         "mutes": await _list_mutes(visit, centre, language),
     }
     return page("preferences.html", language, values, sender=visit.sender)
+
+
+def _explain_stopped_channel(
+    channels: Sequence[Channel], visit: RecipientVisit, language: Language
+) -> str | None:
+    """The text for a visitor who has turned off the page's only channel."""
+    if len(channels) > 1 or visit.switches.is_chosen(None, channels[0]):
+        return None
+    words = language.about(channels[0]).words
+    text = words.sender_stopped if _is_one_of_several(visit.sender) else words.email_stopped
+    return filled(text, sender=visit.sender.name)
 
 
 async def _list_mutes(

@@ -2,17 +2,18 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from uuid import UUID
 
 import msgspec
 import structlog
 
 from tidings.client.internal.links import (
+    MARKETING,
     MUTE,
     UNSUBSCRIBE,
     RecipientLink,
     is_mute_link,
-    mute_path,
     preferences_path,
     read_link,
 )
@@ -22,7 +23,14 @@ from tidings.contracts.digests import Frequency
 from tidings.contracts.followers import MuteChanges
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.contracts.topics import Mute, has_name, prefixes_of
-from tidings.contracts.users import Category, Contact, Preferences, User
+from tidings.contracts.users import (
+    Category,
+    CategoryChoicePatch,
+    Contact,
+    Preferences,
+    PreferencesPatch,
+    User,
+)
 from tidings.contracts.users.choices import CategoryObstacle, Choices
 from tidings.contracts.users.consent import find_obstacle
 from tidings.kit.errors import Conflict, NotFound
@@ -35,7 +43,7 @@ from tidings.users.people.store import UserStore, erased_user
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.senders.store import SenderStore
 from tidings.users.topics.store import MuteStore
-from tidings.users.topics.switches import preferences_in
+from tidings.users.topics.switches import changes_for, preferences_in
 from tidings.users.unsubscribe.rules import PageSender, Submitted, frequencies, mute_id
 from tidings.users.unsubscribe.store import Newsletters, NewsletterStore
 from tidings.users.unsubscribe.switches import Switches
@@ -59,6 +67,7 @@ class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
     `categories` are those of the sender, and those that belong to no sender. `channels` have switches.
     `offered` are the mutes that a link for muting can add and remove, its own `topic` first.
     With `address_only`, the link neither shows nor changes anything of the user.
+    `is_from_workspace`: the message is known to have been sent in the name of its workspace.
     """
 
     user: User
@@ -75,6 +84,7 @@ class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
     offered: Sequence[Mute] = ()
     notification_id: UUID | None = None
     address_only: bool = False
+    is_from_workspace: bool = False
 
     @property
     def acts_for_user(self) -> bool:
@@ -84,9 +94,22 @@ class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def workspace(self) -> str | None:
         """The prefix of the message's topic, if the visitor can turn its category off there alone."""
-        has_category = self.category is not None and not self.always_gets
-        is_possible = self.acts_for_user and has_category and self.topic and has_name(self.topic)
+        stopped = [one.id for one in self.linked_categories]
+        has_workspaces = stopped and MARKETING not in stopped and not self.always_gets
+        is_possible = self.acts_for_user and has_workspaces and self.topic and has_name(self.topic)
         return self.topic if is_possible else None
+
+    @property
+    def linked_categories(self) -> list[Category]:
+        """The categories that the link stops; none if it is about the whole channel."""
+        return [self.category, *self.successors] if self.category else []
+
+    @property
+    def is_workspace_muted(self) -> bool:
+        """Whether mutes stop the messages that the link is about in its workspace."""
+        return self.workspace is not None and all(
+            self.contact.has_muted(self.workspace, one, self.channel) for one in self.linked_categories
+        )
 
     @property
     def switches(self) -> Switches:
@@ -187,6 +210,7 @@ class PreferenceCentre:
             offered=_list_offered_mutes(link) if purpose == MUTE else (),
             notification_id=link.notification_id,
             address_only=link.address_only,
+            is_from_workspace=link.is_from_workspace,
         )
 
     async def _read_linked_user(self, user_id: UUID) -> User:
@@ -297,32 +321,56 @@ class PreferenceCentre:
         )
         return after
 
-    async def stop_in_workspace(self, visit: RecipientVisit) -> bool:
-        """Mute the messages that the link is about, only in its workspace; returns whether that is possible.
+    async def stop_in_workspace(self, visit: RecipientVisit, *, one_click: bool) -> RecipientVisit:
+        """Mute the messages that the link is about in its workspace. If that is not possible, `stop` them.
+
+        A mail program shows no page on which the recipient could choose, so with `one_click`, any doubt about
+        the sender or about the owner of the address also stops them everywhere.
 
         Raises:
             Gone: the user has been erased.
         """
         address = visit.address or visit.contact.email
-        if visit.workspace is None or visit.category is None or address is None:
-            return False
+        if visit.workspace is None or address is None or (one_click and not visit.is_from_workspace):
+            return await self.stop(visit, one_click=one_click)
         mutes = [
             Mute(topic=visit.workspace, category=one.id, channel=visit.channel)
-            for one in (visit.category, *visit.successors)
+            for one in visit.linked_categories
         ]
         try:
-            return await self.mute_store.add_for_address(visit.user.id, mutes, address, actor=RECIPIENT)
+            is_muted = await self.mute_store.add_for_address(
+                visit.user.id, mutes, address, actor=RECIPIENT, only_if_alone=one_click
+            )
         except Conflict:
-            return False
+            is_muted = False
+        return await self._reread_contact(visit) if is_muted else await self.stop(visit, one_click=one_click)
 
     async def resume(self, visit: RecipientVisit) -> RecipientVisit:
         """Turn the messages that the link is about on again, for recipients who stopped them by mistake."""
         if not visit.can_resume:
             return visit
-        after = await self._set_subscription(visit, wanted=True)
+        after = await self._set_subscription(await self.resume_in_workspace(visit), wanted=True)
         category = visit.category.id if visit.category else None
         log.info("subscribed_again", user_id=str(visit.user.id), category=category, sender=visit.sender.id)
         return after
+
+    async def resume_in_workspace(self, visit: RecipientVisit) -> RecipientVisit:
+        """Unmute the messages that the link is about in its workspace. All else there stays muted.
+
+        Raises:
+            Gone: the user has been erased.
+            Conflict: `too_many_mutes`, for those that replace a mute of the whole workspace.
+        """
+        if visit.workspace is None:
+            return visit
+        turned_on = msgspec.convert({visit.channel.value: True}, CategoryChoicePatch)
+        patch = PreferencesPatch(categories={one.id: turned_on for one in visit.linked_categories})
+        changes = partial(changes_for, visit.workspace, patch, await self.categories.all())
+        await self.mute_store.revise(visit.user.id, changes, actor=RECIPIENT)
+        return await self._reread_contact(visit)
+
+    async def _reread_contact(self, visit: RecipientVisit) -> RecipientVisit:
+        return msgspec.structs.replace(visit, contact=await self.preferences.read_contact(visit.user.id))
 
     async def _set_subscription(self, visit: RecipientVisit, *, wanted: bool) -> RecipientVisit:
         """Turn the messages that the link is about on or off."""
@@ -330,7 +378,7 @@ class PreferenceCentre:
         def choices_for(held: Preferences) -> list[Choice]:
             if visit.category is None:
                 return visit.sender.everything(held, visit.channel, wanted=wanted)
-            categories = (visit.category, *visit.successors)
+            categories = visit.linked_categories
             return [Choice(channel=visit.channel, category=one.id, wanted=wanted) for one in categories]
 
         return await self._store_choices(visit, choices_for)
@@ -362,10 +410,11 @@ class PreferenceCentre:
         return msgspec.structs.replace(visit, contact=contact, preferences=preferences)
 
     async def save(self, visit: RecipientVisit, sent: Submitted) -> RecipientVisit:
-        """Store the choices from the preference centre."""
-        if sent.unmute:
-            held = [one for one in await self.mutes(visit) if mute_id(one) in sent.unmute]
-            await self.change_mutes(visit, MuteChanges(remove=held))
+        """Store the choices from the preference centre, whichever of its buttons was pressed."""
+        if sent.unmute and visit.acts_for_user:
+            unmuted = [one for one in await self.mutes(visit) if mute_id(one) in sent.unmute]
+            await self.change_mutes(visit, MuteChanges(remove=unmuted))
+        if sent.unmute and not sent.was:  # a page of 2.0 sends that button without the switches
             return visit
         known = (await self.categories.all()).values()
 
@@ -414,22 +463,10 @@ class PreferenceCentre:
             category=visit.category.id if visit.category else None,
         )
 
-    def mute_path(self, visit: RecipientVisit, prefix: str, category: Category) -> str:
-        """The path for turning a category off on the visit's channel, but only below a prefix."""
-        return mute_path(
-            self.secrets[0],
-            visit.user.id,
-            prefix,
-            visit.sender.id,
-            channel=visit.channel,
-            address=visit.address,
-            category=category.id,
-        )
-
 
 def _list_offered_mutes(link: RecipientLink) -> list[Mute]:
     topic = link.topic or ""
-    if link.category:
+    if link.category:  # "Unsubscribe only in this workspace" on a page of 2.0 leads to such a link
         return [Mute(topic=topic, category=link.category, channel=link.channel)]
     names = dict.fromkeys((topic, *reversed(prefixes_of(topic))))
     return [Mute(topic=name) for name in names if has_name(name)]

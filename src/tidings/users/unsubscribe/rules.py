@@ -27,6 +27,10 @@ class Submitted(msgspec.Struct, frozen=True, kw_only=True):
     every: frozenset[str]
     unmute: frozenset[str]
 
+    def showed_on(self, channel: Channel) -> bool:
+        """Whether the page showed a channel as on. If it has no switch for it, its categories tell."""
+        return any(name.rpartition("/")[2] == channel for name in self.was)
+
 
 def submitted(form: FormMultiDict) -> Submitted:
     """Read the form of `preferences.html`. Other fields are ignored."""

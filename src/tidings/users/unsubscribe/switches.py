@@ -55,13 +55,25 @@ class Switches(msgspec.Struct, frozen=True, kw_only=True):
         turned = {one.id: self._read_switch(sent, one, channel) for one in optional}
         whole = self._read_switch(sent, None, channel)
         choices = [Choice(channel=channel, category=one) for one, to in turned.items() if to is False]
+        if whole is False and self.sender.others:
+            rest = [one for one in shown if not one.required and turned.get(one.id) is not False]
+            return choices + self._leave_sender(channel, rest)
         wanted = [one for one, to in turned.items() if to]
         # An outdated page, which still showed the channel as on, must not end a later opt-out.
-        if wanted and whole is not False and channel not in sent.was:
+        if wanted and whole is not False and not sent.showed_on(channel):
             return choices + self._opt_in(wanted, channel, known)
         if whole is not None:
             choices += self.sender.everything(self.preferences, channel, wanted=whole)
         return choices + [Choice(channel=channel, category=one, wanted=True) for one in wanted]
+
+    def _leave_sender(self, channel: Channel, rest: Sequence[Category]) -> list[Choice]:
+        """Turn off one of several senders. The `rest` of its page must not come from another one either."""
+        whole = self.sender.everything(self.preferences, channel, wanted=False)
+        along_with = tuple(one.id for one in rest if one.wanted(self.preferences, channel))
+        return [
+            *(msgspec.structs.replace(one, along_with=along_with) for one in whole),
+            *(Choice(channel=channel, category=one.id) for one in rest),
+        ]
 
     def _opt_in(self, wanted: Collection[str], channel: Channel, known: Collection[Category]) -> list[Choice]:
         """Turn on categories. If the whole channel was off, other senders stay off too."""

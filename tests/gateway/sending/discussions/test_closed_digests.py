@@ -100,19 +100,23 @@ async def test_new_address_splits_a_digest(discussion, closing, outside, way):
     assert [await texts(outside, one) for one in (old, new)] == expected
 
 
-async def test_digest_offers_its_workspace(discussion, outside):
-    """The unsubscribe page of a digest about two documents has the button that mutes their workspace."""
+@pytest.mark.parametrize("names", [("Acme", "Acme"), ("Bo via Acme", "Cy via Acme"), (None, None)])
+async def test_digest_offers_its_workspace(discussion, outside, names):
+    """One click in a digest about two documents mutes their workspace, if the digest has its name."""
     ada, users = await discussion.person(), discussion.world.users.http
-    events = [await discussion.comment(topic, user_id=ada) for topic in ("doc:1", "doc:2")]
+    events = [
+        await discussion.comment(f"doc:{number}", user_id=ada, email={"from_name": name})
+        for number, name in enumerate(names)
+    ]
     await discussion.wait_for(await discussion.close(*events), "sent")
     [email] = await emails_to(outside, await address_of(discussion, ada))
     headers = (await outside.http.get(f"/api/inbox/{email['id']}")).json()["headers"]
     link = urlsplit({one["name"].lower(): one["value"] for one in headers}["list-unsubscribe"].strip("<> "))
     async with httpx.AsyncClient(base_url=discussion.world.users.url, timeout=TIMEOUT) as browser:
-        [action] = page_of(await browser.get(link.path)).actions
-        (await browser.post(action.removeprefix(".."))).raise_for_status()
+        page = page_of(await browser.post(link.path, data={"List-Unsubscribe": "One-Click"}))
     mutes = (await users.get(f"/users/{ada}/contact")).json()["mutes"]
-    assert [one["topic"] for one in mutes] == [discussion.prefix]
+    assert "You have unsubscribed" in page.words
+    assert [one["topic"] for one in mutes] == ([discussion.prefix] if "Acme" in names else [])
 
 
 async def test_template_without_the_channel(discussion, outside):

@@ -64,7 +64,7 @@ def public_page_route(page: str) -> HTTPRouteHandler:
             service="users",
             path=f"/{page}/{quote(token, safe='')}{query and f'?{query}'}",
             headers={name: request.headers[name] for name in REQUEST_HEADERS if name in request.headers},
-            response_headers=(*RESPONSE_HEADERS, "location", UNSUBSCRIBED_FROM),
+            response_headers=(*RESPONSE_HEADERS, "location", "set-cookie", UNSUBSCRIBED_FROM),
             timeout=TIMEOUT,
         )
         await request.body()  # slow callers do not count against the service's time limit

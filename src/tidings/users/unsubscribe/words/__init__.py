@@ -61,11 +61,15 @@ class TopicWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     mute: str
     unmute: str
     everything_in: str
-    only_in: str
     this_topic: str
     this_section: str
     this_workspace: str
     only_this_workspace: str
+    all_workspaces: str
+    stopped_in_workspace: str
+    stopped_everywhere: str
+    resume_in_workspace: str
+    resume_everywhere: str
     list: str
     full: str
     full_explained: str
@@ -78,11 +82,6 @@ class TopicWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
         if not is_prefix(topic):
             return self.this_topic
         return self.this_section if "/" in name else self.this_workspace
-
-    def label_only_in(self, prefix: str) -> str:
-        """The label of the button that unsubscribes only below a topic's first prefix."""
-        name = prefix.removesuffix("/")
-        return self.only_this_workspace if is_bare_id(name) else filled(self.only_in, topic=name)
 
 
 class FrequencyWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -129,10 +128,12 @@ class Words(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     essential: str
     stop_all: str
     stop_all_of: str
+    other_senders_too: str
     resume_all: str
     always_on: str
     save: str
     saved: str
+    change: str
     test: str
     test_explained: str
     gone: str
