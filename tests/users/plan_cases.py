@@ -95,6 +95,15 @@ def calls_about(numbers: Sequence[int]) -> dict[str, Call]:
         "guests": Call("POST", "/recipients/guests", {"user_ids": ids}),
         "owner of an address": Call("POST", "/recipients/owner", {"address": "nobody@example.com"}),
         "owner of a number": Call("POST", "/recipients/owner", {"address": "+4915123456789"}),
+        "owners": Call(
+            "POST",
+            "/recipients/owners",
+            {
+                "recipients": [
+                    {"to": {"email": one, "phone": "+4915123456789"}, "actor": "test"} for one in new
+                ]
+            },
+        ),
         "export": Call("GET", f"{user}/export"),
         "unsubscribe": Call("POST", "/audiences/few/unsubscribe", {"to": new[0]}),
         "subscribe": Call("POST", "/audiences/few/subscribe", {"to": new[0]}),

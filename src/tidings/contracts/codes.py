@@ -215,6 +215,7 @@ class Reason(StrEnum):
     NOT_NEEDED = "not_needed"
     USER_ERASED = "user_erased"
     USER_TAKEN_OVER = "user_taken_over"
+    UNCONFIRMED_ADDRESS = "unconfirmed_address"
     TOPIC_MUTED = "topic_muted"
     NO_RECIPIENTS = "no_recipients"
     DIGESTED = "digested"

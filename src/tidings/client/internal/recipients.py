@@ -13,13 +13,16 @@ from tidings.contracts.recipients import (
     MAX_IN_GUEST_QUERY,
     MAX_RECIPIENTS,
     AddressOwner,
+    AddressOwners,
     AddressQuery,
     FoundRecipient,
     FoundRecipients,
     GuestQuery,
+    OwnerQuery,
     Recipient,
     RecipientQuery,
     SeparateGuests,
+    To,
     WantedRecipient,
 )
 from tidings.kit.concurrency.batching import Batcher
@@ -48,6 +51,7 @@ class RecipientsClient:
         self._recipients = Batcher(self._find_shared, max_size=MAX_RECIPIENTS, isolating=True)
         self._registering = Batcher(self._find_shared, max_size=MAX_REGISTERED, isolating=True)
         self._guests = Batcher(self._find_guests)
+        self._owners = Batcher(self._find_owners, max_size=MAX_RECIPIENTS)
 
     async def find(self, wanted: WantedRecipient, *, dry_run: bool = False) -> FoundRecipient:
         """Find the recipient of a notification. New users are stored, and changed details are updated.
@@ -158,6 +162,15 @@ class RecipientsClient:
         """Find the stored user whom an email address or a phone number names."""
         query = AddressQuery(address=address)
         return await self._http.repeatable(AddressOwner, "POST", "/recipients/owner", body=query)
+
+    async def recipient_owner(self, to: To, *, sandbox: bool) -> AddressOwner:
+        """Find the stored user whom the addresses of a recipient name, for a live key or a test key."""
+        addresses = to if isinstance(to, str) else Recipient(email=to.email, phone=to.phone)
+        return await self._owners.submit(WantedRecipient(to=addresses, actor="look-up", sandbox=sandbox))
+
+    async def _find_owners(self, wanted: list[WantedRecipient]) -> Sequence[AddressOwner]:
+        query = OwnerQuery(recipients=wanted)
+        return (await self._http.repeatable(AddressOwners, "POST", "/recipients/owners", body=query)).owners
 
     async def token_holder(self, wanted: WantedRecipient) -> FoundRecipient:
         """Find the user for the token of an inbox. A new user is stored, even with only an id."""

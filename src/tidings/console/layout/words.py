@@ -154,6 +154,7 @@ _REASONS: Final[Mapping[str, str]] = {
     Reason.NO_PUSH_TOKEN: "no device for push notifications",
     Reason.NO_RECIPIENTS: "no one was left to get it",
     Reason.USER_TAKEN_OVER: "sent before an account took over the address",
+    Reason.UNCONFIRMED_ADDRESS: "the account has not confirmed the address",
     Reason.NUMBER_LIMIT: "hourly limit for this number reached",
     Reason.OUTCOME_UNKNOWN: "delivery not confirmed",
     Reason.PACED: "waiting for its turn at the destination or provider",

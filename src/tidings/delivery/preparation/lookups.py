@@ -11,9 +11,10 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason
 from tidings.contracts.contents import INLINE_VERSION
 from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.recipients import Recipient
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import AddressedContactQuery, Category, Contact
-from tidings.delivery.outcome import Failed, Retry
+from tidings.delivery.outcome import Failed, Retry, Suppressed
 from tidings.delivery.preparation.consent import PlaceholderCategory
 
 SERVICE_DOWN_SECONDS = 5.0
@@ -62,6 +63,26 @@ class LookupClient:
             return await self._users.addressed(query) or _unknown_user_failure(message)
         except (RemoteUnavailable, RemoteProblem) as error:
             return retry_for_service_outage("users", error)
+
+    async def check_guest_inbox(
+        self, message: DeliveryMessage, contact: Contact
+    ) -> Suppressed | Retry | None:
+        """Stop a message for a guest's inbox, if an account has the guest's address without a confirmation.
+
+        The person's bell shows the account's inbox. The message must not go there either, because the account
+        may be a stranger's. A sign-up does not change the guest's cached contact, so this asks each time.
+        """
+        if CHANNELS[message.channel].address or contact.external_id is not None or not contact.addresses:
+            return None
+        guest = Recipient(email=contact.email, phone=contact.phone)
+        try:
+            owner = await self._users.recipients.recipient_owner(guest, sandbox=message.sandbox)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            return retry_for_service_outage("users", error)
+        if not owner.misses_account:
+            return None
+        text = "The account with this address has not confirmed it, so its bell would not show the message"
+        return Suppressed(Reason.UNCONFIRMED_ADDRESS, text)
 
     async def get_template(self, message: DeliveryMessage) -> CompiledTemplate | Failed | Retry:
         """Fetch a message's template in the version that the message names, or the newest.

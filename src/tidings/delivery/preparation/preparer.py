@@ -103,6 +103,8 @@ class MessagePreparer[Content, Target]:
         )
         if refused is not None:
             return refused
+        if unopened := await self.lookups.check_guest_inbox(message, contact):
+            return _trace_outcome(trace, Step.ADDRESS, unopened)
         prepared = await self._compose_sends(message, contact, template, category, trace)
         if not isinstance(prepared, PreparedSends):
             return prepared

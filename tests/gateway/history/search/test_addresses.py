@@ -42,12 +42,13 @@ async def test_address_finds_a_guest(gateway, send):
 
 
 async def test_address_finds_an_account_once_it_is_confirmed(gateway, send):
-    """Until then, it only finds the guest. Afterwards it finds the notifications of both."""
+    """Until then, the guest's list would hide the account's. Afterwards it finds those of both."""
     address = fresh_address()
     as_guest = await send(address)
     account = await identify(gateway, email=address)
     as_account = await send(account)
-    assert await search(gateway, address) == [as_guest]
+    response = await gateway.get("/v1/notifications", params={"user_id": address})
+    assert (response.status_code, response.json()["code"]) == (422, "unconfirmed_address")
     await identify(gateway, **account, email=address, confirmed=True)
     assert await search(gateway, address) == [as_account, as_guest]
 
@@ -102,6 +103,17 @@ async def test_unconfirmed_address_is_rejected(gateway, method, path, field):
     given = {"params": wanted} if method == "GET" else {"json": {"filter": wanted}}
     response = await gateway.request(method, path, **given)
     assert (response.status_code, response.json()["code"]) == (422, "unconfirmed_address")
+
+
+@pytest.mark.parametrize("path", [path for method, path in FILTERS if method == "GET"])
+async def test_guest_does_not_change_the_error(gateway, send, path):
+    """A search by an account's unconfirmed address gets the same error before and after a guest has it."""
+    address = fresh_address()
+    await identify(gateway, email=address)
+    before = (await gateway.get(path, params={"user_id": address})).json()
+    await send(address)
+    after = (await gateway.get(path, params={"user_id": address})).json()
+    assert (after["code"], after["errors"]) == ("unconfirmed_address", before["errors"])
 
 
 async def test_address_with_a_test_key(gateway, trying, send):

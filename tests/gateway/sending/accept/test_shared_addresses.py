@@ -42,12 +42,12 @@ async def add_user(world, kind, **addresses):
         ((ACCOUNT, ACCOUNT), ["$.to"]),
         ((GUEST, GUEST), ["$.to"]),
         ((ACCOUNT, UNCONFIRMED), []),
-        ((GUEST, UNCONFIRMED, UNCONFIRMED), []),
+        ((ACCOUNT, GUEST, UNCONFIRMED, UNCONFIRMED), []),
         ((GUEST, ACCOUNT), []),
     ],
 )
 async def test_who_shares_an_address(refused, world, *, field, address, kinds, expected):
-    """Only users with an equal claim count, so a sign-up with the address blocks no one."""
+    """Only users with an equal claim count, so a sign-up with the address does not block its owner."""
     shared = address()
     for kind in kinds:
         await add_user(world, kind, **{field: shared})

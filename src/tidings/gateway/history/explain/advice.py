@@ -58,6 +58,8 @@ _RESEND_BY_REASON: Final[Mapping[Reason, str]] = {
     Reason.NO_PUSH_PROVIDER: f"Set up a provider for this kind of device, {_REPLAY}.",
     Reason.ADDRESS_SUPPRESSED: "If the address works and the recipient has agreed, delete its suppression. "
     "Then send the notification again.",
+    Reason.UNCONFIRMED_ADDRESS: "Name the account by its `external_id` in a new request. Or confirm its "
+    "address, and send the notification again.",
     Reason.COUNTRY_NOT_ALLOWED: _ALLOW_COUNTRY,
     Reason.COUNTRY_LIMIT: _ALLOW_COUNTRY,
     Reason.NUMBER_LIMIT: "Nothing. This limit protects you against fraud. You can send the notification "

@@ -41,12 +41,14 @@ class UserIdResolver:
                 raise _users_unavailable_error(error) from error
         return None if user_id is None else str(user_id)
 
-    async def find_for_filter(self, name: str) -> str | None:
+    async def find_for_filter(self, name: str, *, prefers_guest: bool = False) -> str | None:
         """Resolve the `id`, `external_id` or address in a filter to the user's `id`; None if it is unknown.
 
         The user is looked up, unless `name` looks like one of our ids and has notifications. If the user
         service is down, a name that only looks like one of our ids gives None instead of an error. New
         merges are fetched first, because a filter matches all ids of a person.
+
+        An account's unconfirmed address is rejected. With `prefers_guest`, it means the guest who has it too.
 
         Raises:
             Unavailable: as `find`, if the name cannot be our id.
@@ -56,13 +58,15 @@ class UserIdResolver:
         if may_be_ours(name) and await self._has_notifications(normalize_id(name)):
             return normalize_id(name)
         try:
-            return await self.find(name) or await self._find_by_address(name)
+            return await self.find(name) or await self._find_by_address(name, prefers_guest=prefers_guest)
         except Unavailable:
             if may_be_ours(name):
                 return None
             raise
 
-    async def in_filter[Filter: (NotificationFilter, DeadLetterFilter)](self, wanted: Filter) -> Filter:
+    async def in_filter[Filter: (NotificationFilter, DeadLetterFilter)](
+        self, wanted: Filter, *, prefers_guest: bool = False
+    ) -> Filter:
         """Replace an `external_id` or an address in a filter with the user's `id`.
 
         An unknown id stays, because erased users still have notifications.
@@ -72,12 +76,12 @@ class UserIdResolver:
         """
         if wanted.user_id is None:
             return wanted
-        found = await self.find_for_filter(wanted.user_id)
+        found = await self.find_for_filter(wanted.user_id, prefers_guest=prefers_guest)
         # Another spelling of our id stays too, because notifications may be stored with it.
         is_own = found is not None and uuid_of(found) != uuid_of(wanted.user_id)
         return replace(wanted, user_id=found) if is_own else wanted
 
-    async def _find_by_address(self, name: str) -> str | None:
+    async def _find_by_address(self, name: str, *, prefers_guest: bool) -> str | None:
         """The stored user whom `to` would name with this email address or phone number."""
         address = name.strip()
         if "@" not in address and not address.startswith("+"):
@@ -89,10 +93,11 @@ class UserIdResolver:
         if found.shares_address:
             message = "Several users have this address or phone number. Give an `external_id` or an `id`"
             raise invalid_field("$.user_id", message, code="shared_address")
-        if found.is_unconfirmed:  # an empty list would look as if nothing was sent to it
+        # An empty list, or the guest's, would look as if nothing was sent to the account.
+        if found.is_unconfirmed or (found.misses_account and not prefers_guest):
             message = (
-                "This address or phone number names no user, because the account that has it has not "
-                "confirmed it. Give the account's `external_id` or `id`, which GET /v1/users finds"
+                "An account has this address or phone number, but has not confirmed it, so the result would "
+                "leave the account out. Give an `external_id` or an `id`, which GET /v1/users finds"
             )
             raise invalid_field("$.user_id", message, code="unconfirmed_address")
         return None if found.user_id is None else str(found.user_id)

@@ -100,9 +100,9 @@ async def cancel_notifications(
         raise invalid_field("$", "Give exactly one of `group_id`, `schedule_id`, `request_ids` and `filter`")
     if data.filter is not None:
         await refuse_null_filters(request)
-        data = msgspec.structs.replace(
-            data, filter=await user_ids.in_filter(_validate_filter(data.filter, request.user))
-        )
+        # What was sent to an address can be cancelled by that address, whoever has signed up with it since.
+        wanted = await user_ids.in_filter(_validate_filter(data.filter, request.user), prefers_guest=True)
+        data = msgspec.structs.replace(data, filter=wanted)
     if is_dry_run(request):
         data = msgspec.structs.replace(data, dry_run=True)
     if data.dry_run:
