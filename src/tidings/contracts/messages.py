@@ -66,6 +66,8 @@ class DeliveryMessage(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=F
     """The email address or phone number that the request named, which replaces the user's own."""
     follows_account: bool | msgspec.UnsetType = msgspec.UNSET
     """Set if the account's present address replaces `address`, once the notification has had to wait."""
+    guest_name: str | msgspec.UnsetType = msgspec.UNSET
+    """The name that the request gave a guest. It replaces the stored one, which other requests may change."""
     topic: str | None = None
     actor_id: str | None = None
     """The user who caused it."""

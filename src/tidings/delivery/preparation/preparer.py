@@ -101,10 +101,10 @@ class MessagePreparer[Content, Target]:
         refused = refused or consent.check_consent(
             message, contact, category, self.channel.name, at, trace=trace, shows_nothing=is_hidden
         )
+        if refused is None and (unopened := await self.lookups.check_guest_inbox(message, contact)):
+            refused = _trace_outcome(trace, Step.ADDRESS, unopened)
         if refused is not None:
             return refused
-        if unopened := await self.lookups.check_guest_inbox(message, contact):
-            return _trace_outcome(trace, Step.ADDRESS, unopened)
         prepared = await self._compose_sends(message, contact, template, category, trace)
         if not isinstance(prepared, PreparedSends):
             return prepared
@@ -126,6 +126,7 @@ class MessagePreparer[Content, Target]:
         if not isinstance(contact, Contact):
             return contact if isinstance(contact, Retry) else _USER_CHANGED
         is_outdated = isinstance(stored, Contact) and digests.has_outdated_address(message, stored)
+        contact = _with_guest_name(contact, message)
         if is_outdated or _narrow_to_target(contact, key) != _narrow_to_target(prepared.contact, key):
             return _USER_CHANGED
         return Expired() if message.expires_at and message.expires_at <= now() else limited
@@ -197,7 +198,7 @@ class MessagePreparer[Content, Target]:
         trace.labels = ResultLabels(
             0, category.id, sender, channel.mailbox_provider(contact), channel.country(contact)
         )
-        return contact, template, category
+        return _with_guest_name(contact, message), template, category
 
     def _skip_unreachable_channel(
         self, message: DeliveryMessage, contact: Contact, trace: Trace
@@ -332,6 +333,11 @@ class MessagePreparer[Content, Target]:
         return await self.caps.check(
             user_id, channel, message.notification_id, caps, at=at, counts=counts, sandbox=message.sandbox
         )
+
+
+def _with_guest_name(contact: Contact, message: DeliveryMessage) -> Contact:
+    """Several people may write to one guest, or share its mailbox. So each message keeps its own name."""
+    return msgspec.structs.replace(contact, name=message.guest_name) if message.guest_name else contact
 
 
 def _has_expired(message: DeliveryMessage, at: datetime, trace: Trace) -> bool:

@@ -33,7 +33,8 @@ def redacted_message(body: bytes, *, erased: bool) -> bytes:
         return b""
     if erased:
         message = msgspec.structs.replace(message, user_id=ERASED, topic=None, actor_id=None)
-    emptied = msgspec.structs.replace(message, variables={}, content=None, secrets=[], address=None)
+    unnamed = msgspec.structs.replace(message, address=None, guest_name=msgspec.UNSET)
+    emptied = msgspec.structs.replace(unnamed, variables={}, content=None, secrets=[])
     return msgspec.json.encode(msgspec.structs.replace(emptied, metadata={}, email=None, note=None))
 
 
@@ -167,7 +168,7 @@ with ready as (
 )
 select notification_id as id, there from ready
 """
-# Triggers make short rows whole, and remove the recipient's address (migrations/0038_recipients.sql).
+# Triggers make short rows whole, and remove the recipient's address and name (`forget_recipient`).
 _NOTIFICATIONS = """
 update notifications
 set message = message - 'key_order'

@@ -117,6 +117,21 @@ async def test_job_runs_twice(booking, broker):
     assert not await booking.waiting()
 
 
+async def test_corrected_name_of_a_guest(booking, broker):
+    """It replaces a reminder that waits, because that keeps its name. A sent one is not sent again."""
+    address = fresh_address()
+
+    def calling(name):
+        return booking.body(-1, user_id=None, to={"email": address, "name": name})
+
+    first = await booking.post(calling("Joana"))
+    assert (await booking.post(calling("Joana")))["id"] == first["id"]
+    corrected = await booking.post(calling("Joanna"))
+    assert not corrected.get("deduplicated")
+    await booking.end(broker, corrected["id"], Status.SENT)
+    assert (await booking.post(calling("Dr Joanna Smith")))["id"] == corrected["id"]
+
+
 @pytest.mark.parametrize("field", ["send_at", "expires_at", "metadata"])
 async def test_job_runs_twice_with_other_details(booking, broker, field):
     """Other times or metadata replace a reminder that waits, but do not send a sent one again."""

@@ -155,6 +155,22 @@ async def test_one_mailbox_has_one_digest(comments):
     assert (await comments.digests())[0]["address"].lower() == address
 
 
+@pytest.mark.parametrize(
+    ("names", "expected"),
+    [
+        (["Ann", None, "Ann"], {"Ann": 3}),
+        (["Ann", "Ben", "Ann", "Ben", None, None], {"Ann": 2, "Ben": 2, None: 2}),
+    ],
+)
+async def test_each_name_of_a_guest_has_its_own_digest(comments, names, expected):
+    """People who share a mailbox do not get each other's events under their own name."""
+    address = fresh_address()
+    await comments.change_user(email=address)
+    events = [await comments.send_all(to={"email": address, "name": name}) for name in names]
+    await comments.close(*(one for (one,) in events))
+    assert {one.get("guest_name"): one["variables"]["count"] for one in await comments.digests()} == expected
+
+
 async def test_address_changes_while_events_wait(comments):
     """Events that named the old address still go there, at their own time. The others follow the user."""
     old, new = fresh_address(), fresh_address()

@@ -71,7 +71,7 @@ async def test_erasure_clears_each_field_that_is_not_kept(opened, stored, world,
     user_id = await world.add_user(email=address)
     common = {
         "user_id": None,
-        "to": address,
+        "to": {"email": address, "name": SECRET},
         "actor": await world.add_user(email=fresh_address()),
         "topic": "order-17",
         "metadata": {"customer": SECRET},

@@ -84,6 +84,7 @@ class LatestRequest:
     fingerprint: bytes
     due_at: datetime
     written_at: datetime
+    guest_name: str | None
     is_cancelled: bool = False
     is_sent: bool = False
 
@@ -238,7 +239,8 @@ class ReplacePlan:
             decision.outdated += ids
             return [replace(row, replace_key=wanted.key, written_at=own_time) for row in recipient.rows]
         fingerprint = _hash_message(wanted, recipient) + wanted.details
-        latest = LatestRequest(ids, first.request_id, fingerprint, _due_at(recipient), written_at)
+        guest_name = recipient.named.guest_name
+        latest = LatestRequest(ids, first.request_id, fingerprint, _due_at(recipient), written_at, guest_name)
         history.waiting += ids
         decision.replaced += self._keep_only(latest, history) + self._cancel_waiting(others, latest)
         return [
@@ -275,11 +277,14 @@ class ReplacePlan:
         message = _hash_message(wanted, recipient)
         at = recipient.rows[0].message.accepted_at
         is_due = recipient.rows[0].send_at is None
+        guest_name = recipient.named.guest_name
         for one in history.latest:
             is_waiting = one.ids[0] in history.waiting
             # A local time moves with the user's time zone.
             has_moved = wanted.has_time and is_waiting and max(one.due_at, at) != _due_at(recipient)
-            is_equal = one.fingerprint == message + wanted.details and not has_moved
+            # A corrected name replaces a message that waits, but is no reason to send one again.
+            is_renamed = is_waiting and bool(guest_name and one.guest_name) and guest_name != one.guest_name
+            is_equal = one.fingerprint == message + wanted.details and not (has_moved or is_renamed)
             is_recent = is_retry or one.due_at > at - RERUN_WINDOW
             is_repeat = is_equal and (wanted.has_time or is_waiting or is_recent)
             is_rerun = is_due and is_recent and one.is_sent and one.fingerprint.startswith(message)

@@ -126,6 +126,7 @@ def _histories_of(rows: Sequence[asyncpg.Record], persons: Mapping[str, str]) ->
                 own[0]["replace_fingerprint"],
                 own[0]["due_at"],
                 own[0]["written_at"],
+                own[0]["guest_name"],
                 all(row["is_cancelled"] for row in own if row["fallback_of"] is None),
                 any(row["status"] in _SENT for row in own),
             )
@@ -148,7 +149,7 @@ select found.* from unnest($1::text[], $2::text[]) as wanted (key, user_id)
 cross join lateral (
     select id, owner, (message ->> 'sandbox')::boolean as sandbox, replace_key, user_id, request_id, status,
         fallback_of, greatest(accepted_at, send_at) as due_at, written_at, replace_fingerprint,
-        {_IS_CANCELLED} as is_cancelled
+        message ->> 'guest_name' as guest_name, {_IS_CANCELLED} as is_cancelled
     from notifications n
     where n.replace_key = wanted.key and n.user_id = wanted.user_id
         and (replace_fingerprint is not null or status = any($3::text[]) or request_id = any($4::text[]))

@@ -92,7 +92,7 @@ def build_messages(
 def with_named_address(
     message: DeliveryMessage, named: FoundRecipient, category: str | None
 ) -> DeliveryMessage:
-    """A message with the address that its request named for the channel, if any.
+    """A message with the address that its request named for the channel, and with the name of a guest.
 
     A secret or a warning must not reach an account's next address, whoever sets that. Without a `category`,
     the template is unknown, and the message may be either.
@@ -100,7 +100,12 @@ def with_named_address(
     address = CHANNELS[message.channel].address_of(named)
     is_ordinary = not message.secrets and category not in {SECURITY.id, None}
     follows = is_ordinary and address in named.account_addresses
-    return msgspec.structs.replace(message, address=address, follows_account=follows or msgspec.UNSET)
+    return msgspec.structs.replace(
+        message,
+        address=address,
+        follows_account=follows or msgspec.UNSET,
+        guest_name=named.guest_name or msgspec.UNSET,
+    )
 
 
 def build_rows(

@@ -123,7 +123,7 @@ class DigestCloser:
                 if later := find_premature_events(events, category, contact):
                     plan.postponed |= later
                     continue
-                for together in _due_groups_by_address(events, contact):
+                for together in _due_groups(events, contact):
                     plan.add(together, category, contact, read)
             ending = chain(plan.left_out, *(events for _, events in plan.digests))
             await store.hold_fallbacks(connection, ending, policies)
@@ -161,23 +161,31 @@ class DigestCloser:
         return [row for row in rows if row], released
 
 
-def group_by_address(
+def group_by_recipient(
     events: Sequence[HeldNotification], contact: Contact | None
 ) -> list[list[HeldNotification]]:
-    """Group the events of a digest by address. Those that name none go to the user's own."""
+    """Group the events of a digest by address and name. Those that name no address go to the user's own."""
     kind = CHANNELS[Channel(events[0].channel)].single_kind
     own = (getattr(contact, kind.name) or "") if kind and contact else ""
     groups = defaultdict(list)
     for event in events:
         groups[kind.key(event.address or own) if kind else own].append(event)
-    return list(groups.values())
+    return [named for same in groups.values() for named in _split_by_name(same)]
 
 
-def _due_groups_by_address(
-    events: Sequence[HeldNotification], contact: Contact | None
-) -> list[list[HeldNotification]]:
+def _split_by_name(events: list[HeldNotification]) -> list[list[HeldNotification]]:
+    """Separate the events for people who share a guest's mailbox. Without a second name, all stay together."""
+    groups = defaultdict(list)
+    for event in events:
+        groups[event.guest_name].append(event)
+    return list(groups.values()) if len(groups.keys() - {None}) > 1 else [events]
+
+
+def _due_groups(events: Sequence[HeldNotification], contact: Contact | None) -> list[list[HeldNotification]]:
     moment = now()
-    return [same for same in group_by_address(events, contact) if any(one.send_at <= moment for one in same)]
+    return [
+        same for same in group_by_recipient(events, contact) if any(one.send_at <= moment for one in same)
+    ]
 
 
 def _final_status_events(

@@ -152,6 +152,7 @@ def _build_digest_message(
         channel=newest.channel,
         user_id=newest.user_id,
         address=summary["address"],
+        guest_name=summary["guest_name"] or msgspec.UNSET,
         template_id=template_id,
         variables=msgspec.to_builtins(variables),
         locale=newest.locale,
@@ -203,7 +204,7 @@ select place, count(*), count(distinct actor_id) as actor_count,
     bool_or(fallback_id is not null) as some_have_fallbacks,
     bool_or({FIXED_ADDRESS} is null) as some_name_no_address,
     count(distinct coalesce(message #>> '{{email,from_name}}', '')) = 1 as has_one_name,
-    max({FIXED_ADDRESS}) as address,
+    max({FIXED_ADDRESS}) as address, max(message ->> 'guest_name') as guest_name,
     bool_and(message ->> 'priority' = 'bulk') as is_bulk
 from {_EVENTS} group by place order by place
 """  # noqa: S608 - a text of ours

@@ -39,7 +39,7 @@ WHILE_HELD: Final = f"select now() from ({NEXT_DIGEST}) as held"
 FIXED_ADDRESS: Final = "case when message ->> 'follows_account' is null then message ->> 'address' end"
 """SQL for the address that a held notification goes to, even if its user has another one by then."""
 EVENT_COLUMNS: Final = f"""
-id, digest_key, user_id, channel, {FIXED_ADDRESS}, topic, accepted_at, send_at,
+id, digest_key, user_id, channel, {FIXED_ADDRESS}, message ->> 'guest_name', topic, accepted_at, send_at,
 case when fallback_of is not null then (message ->> 'due_at')::timestamptz end,
 fallback_id, fallback_of, group_id
 """
@@ -60,6 +60,7 @@ class HeldNotification(msgspec.Struct, frozen=True, gc=False):
     user_id: str
     channel: str
     address: str | None
+    guest_name: str | None
     topic: str | None
     accepted_at: datetime
     send_at: datetime
