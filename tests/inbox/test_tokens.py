@@ -34,19 +34,18 @@ async def unread(installation, token):
 
 @pytest.mark.parametrize("field", ["email", "phone"])
 async def test_token_shows_the_guest_after_the_confirmation(installation, field):
-    """Until then, the account's inbox has none of the messages to its address alone."""
+    """Until then, the account's inbox has none of the earlier messages to its address alone."""
     name = uuid4().hex
     address = f"{name}@example.com" if field == "email" else "+447900900321"
     await user_of(installation, to=address)
     token = await installation.token_for(name)
     account = {"external_id": name, field: address}
     await user_of(installation, to=account)
-    await user_of(installation, to=address)
     assert await unread(installation, token) == 1
     await user_of(installation, to=account | {"confirmed": True})
 
     async def has_all():
-        return await unread(installation, token) == 4
+        return await unread(installation, token) == 3
 
     await eventually(has_all)
 

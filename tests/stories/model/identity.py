@@ -190,6 +190,12 @@ def is_shared(world: World, address: Place) -> bool:
     return sum(address in user.confirmed for user in world.stored_users) > 1
 
 
+def misses_account(world: World, address: Place) -> bool:
+    """Whether the address alone means a guest, although an account has it."""
+    user = find_by_address(world, address)
+    return (user is None or user.is_guest) and any(address in one.unconfirmed for one in world.stored_users)
+
+
 def is_awaited(world: World, goodbye: int) -> bool:
     return any(user.goodbye == goodbye for user in world.stored_users)
 

@@ -111,6 +111,14 @@ class User:
         return set() if self.is_guest else self.places_on("email", "sms") - self.confirmed.keys()
 
     @property
+    def stands_beside_account(self) -> bool:
+        """Whether this is a guest whose address accounts have, although none of them has confirmed it."""
+        accounts = [one for one in self.everyone if not (one.is_guest or one.erased or one.merged_into)]
+        addresses = self.places_on("email")
+        is_confirmed = any(addresses & one.confirmed.keys() for one in accounts)
+        return self.is_guest and not is_confirmed and any(addresses & one.unconfirmed for one in accounts)
+
+    @property
     def own_places(self) -> set[Place]:
         """The places whose choices the user shares."""
         return self.places - self.unconfirmed

@@ -40,6 +40,8 @@ _UNCONFIRMED = [
         [ORDER, SUBSCRIBE, REMINDER, MISTYPE, Export("bo"), CORRECT, NEWSLETTER],
     ),
     Story("an unconfirmed address alone means a guest", [MISTYPE, ORDER, Send("m", ("bo",))]),
+    Story("a sign-up ends only the inbox part", [MISTYPE, Send("m", GUEST, "inbox", also="email")]),
+    Story("a sign-up ends a waiting inbox message", [Send("m", GUEST, "inbox", at="afternoon"), MISTYPE]),
     story(
         "a stranger ends no opt-out", CONFIRM, NO, MISTYPE, Turn("bo", True), Subscribe("bo"), Send("m", BOTH)
     ),

@@ -174,7 +174,7 @@ def group_by_recipient(
 
 
 def _split_by_name(events: list[HeldNotification]) -> list[list[HeldNotification]]:
-    """Separate the events for people who share a guest's mailbox. Without a second name, all stay together."""
+    """Separate the events for people who share a guest's mailbox, if there are several names."""
     groups = defaultdict(list)
     for event in events:
         groups[event.guest_name].append(event)

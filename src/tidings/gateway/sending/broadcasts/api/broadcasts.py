@@ -208,7 +208,8 @@ routes.add_dry_run(
     errors={
         403: SENDER_NOT_ALLOWED,
         413: TOO_LARGE,
-        422: f"{CONTENT}, `unknown_user` or `shared_address`: `errors` lists each invalid field",
+        422: f"{CONTENT}, `unknown_user`, `shared_address` or `unconfirmed_address`: `errors` lists each "
+        "invalid field",
         503: SERVICE_DOWN,
     },
 )
