@@ -10,6 +10,7 @@ from cachetools import TTLCache
 
 from tidings.client.http import BUG, REPEATS, RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.recipients import (
+    IN_SECURITY,
     MAX_IN_GUEST_QUERY,
     MAX_RECIPIENTS,
     AddressOwner,
@@ -21,6 +22,7 @@ from tidings.contracts.recipients import (
     OwnerQuery,
     Recipient,
     RecipientQuery,
+    SecurityRecipient,
     SeparateGuests,
     To,
     WantedRecipient,
@@ -100,9 +102,13 @@ class RecipientsClient:
             first = await self._request_recipients(wanted[:half], attempts=attempts)
             return [*first, *await self._request_recipients(wanted[half:], attempts=attempts)]
         query = RecipientQuery(recipients=wanted, dry_run=dry_run)
+        in_security = [str(index) for index, one in enumerate(wanted) if isinstance(one, SecurityRecipient)]
+        headers = {IN_SECURITY: ",".join(in_security)} if in_security else None
         try:
             # Users that were stored by an attempt without a response are found by the next attempt.
-            answer = await self._http.call("POST", "/recipients?skip_locked=1", body=query, attempts=attempts)
+            answer = await self._http.call(
+                "POST", "/recipients?skip_locked=1", body=query, headers=headers, attempts=attempts
+            )
         except RemoteProblem as error:
             status = error.problem.status
             is_too_large = status in {HTTPStatus.BAD_REQUEST, HTTPStatus.REQUEST_ENTITY_TOO_LARGE}

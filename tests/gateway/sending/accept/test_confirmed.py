@@ -4,6 +4,8 @@ from uuid import uuid4
 
 import pytest
 
+from gateway.sending.accept.test_recipients import fresh_phone
+
 TEXT = {"content": {"email": {"subject": "Welcome", "text": "Hello"}}, "category": "general"}
 
 
@@ -74,6 +76,36 @@ async def test_address_that_is_not_stored_warns(gateway):
     assert warnings_in(await send(gateway, moved | {"confirmed": False})) == []
     assert warnings_in(await send(gateway, [moved])) == [("address_not_stored", "$.to[0].confirmed")]
     assert (await gateway.get(f"/v1/users/{name}")).json()["email"] == account["email"]
+
+
+@pytest.mark.parametrize("as_list", [False, True])
+@pytest.mark.parametrize(
+    ("category", "in_to", "is_stored"),
+    [
+        ("security", {}, False),
+        ("security", {"confirmed": False}, True),
+        ("security", {"confirmed": True}, True),
+        ("transactional", {}, True),
+    ],
+)
+async def test_security_notification_replaces_no_address(
+    *, gateway, admin, category, in_to, is_stored, as_list
+):
+    """A notice to a former address goes there, but the next reset does not. Other details are stored."""
+    name = uuid4().hex
+    account = {"external_id": name, "email": f"new-{name}@example.com"}
+    (await gateway.post("/v1/users/identify", json=account)).raise_for_status()
+    to = account | {"email": f"old-{name}@example.com", "phone": fresh_phone(), "locale": "de"} | in_to
+    body = {"request_id": name, "to": [to] if as_list else to, **TEXT, "category": category}
+
+    response = await gateway.post("/v1/notifications", json=body)
+
+    assert [code for code, _ in warnings_in(response)] == ([] if is_stored else ["address_not_stored"])
+    stored = "select message ->> 'address' from notifications where id = $1"
+    assert await admin.fetchval(stored, response.json()["id"]) == to["email"]
+    user = (await gateway.get(f"/v1/users/{name}")).json()
+    expected = to["email"] if is_stored else account["email"]
+    assert (user["email"], user["phone"], user["locale"]) == (expected, to["phone"], "de")
 
 
 @pytest.mark.parametrize("as_list", [False, True])
