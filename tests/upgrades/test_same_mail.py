@@ -25,6 +25,8 @@ from = "+15005550006"
 json = { to = "{{to}}", from = "{{from}}", text = "{{text}}" }
 accepted = { field = "status", is = "accepted" }
 """
+WITHOUT_TAKEOVER = {3, 4}
+"""The formats with an inbox in which Tom's account leaves his guest a separate user."""
 MAKE_NOTIFICATIONS_DUE = """
 update gateway.notifications set dispatch_at = now(), send_at = case when send_at is not null then now() end
 where dispatch_at > now() + interval '10 minutes'
@@ -85,6 +87,13 @@ async def finish(customers, installation, http, simulator):
     return await customers.describe(simulator)
 
 
+def end_inbox_reminder(guest):
+    """The one intended change: a guest beside an account that has not confirmed gets no inbox message."""
+    guest["inbox"].remove("reminder")
+    guest["history"]["inbox", "general", "sent"] -= 1
+    guest["history"]["inbox", "general", "suppressed"] += 1
+
+
 @pytest.mark.parametrize("data_format", as_parameters(*FORMATS, long=range(1, 7)))
 async def test_same_mail_history_and_inbox(installation, simulator, http, tmp_path_factory, data_format):
     """A release stores two equal sets of users. It serves the first, and the current release the second."""
@@ -102,6 +111,8 @@ async def test_same_mail_history_and_inbox(installation, simulator, http, tmp_pa
     await second.send_offers("queued")
     await installation.stop()
     await installation.start(SERVICE_PROCESSES.start, *services)
+    if data_format in WITHOUT_TAKEOVER:
+        end_inbox_reminder(before["guest tom"])
     assert await finish(second, installation, http, simulator) == before
 
     assert before["mailbox gil"].keys() >= {f"{one} for guest gil" for one in ("scheduled", "queued", "new")}
