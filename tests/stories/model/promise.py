@@ -183,6 +183,8 @@ def verdict(message: Message, consent: Consent, now: float) -> State:
         return State.STOPPED  # A suppressed device or room is only left out.
     if is_turned_off(message, consent) or message.is_muted:
         return State.STOPPED
+    if message.channel == "inbox" and message.user.stands_beside_account:
+        return State.STOPPED
     if quiet_until:
         return State.STOPPED if message.has_expired(quiet_until) else State.WAITING
     return State.SENT if places else State.FAILED

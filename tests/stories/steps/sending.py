@@ -59,11 +59,20 @@ class Send(Step):
         users = [world.user(person) for person in self.to if not mailbox_of(person)]
         if not all(user and self._can_name(world, user) for user in users):
             return False
+        if any(self._is_refused(world, person) for person in self.to):
+            return False
         bare = [
             places for one, places in self.addresses(world).items() if self.by == "address" or mailbox_of(one)
         ]
         is_shared = any(identity.is_shared(world, place) for places in bare for place in places)
         return not is_shared or self.channels == ["email"]
+
+    def _is_refused(self, world: World, person: str) -> bool:
+        """Whether a request with only an account's unconfirmed address would reach no one."""
+        address = mailbox_of(person)
+        is_single = self.batch or len(self.to) == 1
+        is_without_email = is_single and "email" not in self.channels
+        return bool(address) and is_without_email and identity.misses_account(world, address)
 
     def _can_name(self, world: World, user: User) -> bool:
         if self.by == "address":
@@ -188,6 +197,8 @@ class Send(Step):
             return [(user, set()) for user in world.stored_users if self.topic in user.follows]
         recipients = []
         for person in self.to:
+            if addresses and self._is_refused(world, person):  # an outbox row, after a sign-up
+                continue
             user = identity.find_recipient(world, person) if addresses else world.user(person)
             if user and (self.batch or all(user is not other for other, _ in recipients)):
                 recipients.append((user, addresses.get(person, set())))

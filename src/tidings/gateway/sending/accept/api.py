@@ -56,8 +56,8 @@ UNPROCESSABLE = (
     "`archived_template`, `missing_variable`, `render_failed`, `invalid_variables`, "
     "`time_without_offset`, `unfilled_tag`, `naive_time`, "
     "`missing_time_zone`, `already_expired`, `expires_before_sending`, `too_far_ahead`, "
-    "`repeated_channel`, `shared_address`, `expires_before_fallback`, `attachment_refused` or "
-    "`idempotency_key_reused`: `errors` lists each invalid field"
+    "`repeated_channel`, `shared_address`, `unconfirmed_address`, `expires_before_fallback`, "
+    "`attachment_refused` or `idempotency_key_reused`: `errors` lists each invalid field"
 )
 TOO_LARGE = (
     "`attachments_too_large` or `body_too_large`: Link to large files instead of attaching them. "

@@ -45,7 +45,7 @@ INVALID = (
     "`invalid_request`, `invalid_rule`, `no_occurrence`, `too_far_ahead`, `unknown_user`, `unknown_sender`, "
     "`unknown_template`, `template_lacks_channel`, `archived_template`, `missing_variable`, `render_failed`, "
     "`missing_recipient`, `missing_category`, `unknown_category`, `missing_time_zone`, "
-    "`time_without_offset`, `unfilled_tag`, `shared_address`, "
+    "`time_without_offset`, `unfilled_tag`, `shared_address`, `unconfirmed_address`, "
     "`invalid_variables` or `repeated_channel`: `errors` lists each invalid field"
 )
 
