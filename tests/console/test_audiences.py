@@ -273,7 +273,7 @@ async def test_everyone_is_chosen_on_purpose(page, check, stack):
 
 
 async def test_value_with_a_comma_or_another_case(page, check, stack):
-    """A comma is part of a value, unless the condition takes several. Another case gets a hint."""
+    """A comma is part of a value, and several values have a line each. Another case gets a hint."""
     tag = uuid4().hex[:8]
     for number, city in enumerate((f"Portland {tag}, OR", f"Portland {tag}", f"Leeds {tag}")):
         await add_person(stack, f"{tag}-{number}", name=city, attributes={"town": city})
@@ -286,12 +286,30 @@ async def test_value_with_a_comma_or_another_case(page, check, stack):
     await page.get_by_text(f'misses values such as "Leeds {tag}"').wait_for()
     await check()
     await page.get_by_label("Condition 1").select_option("Attribute is one of")
-    await page.get_by_placeholder("Separate several").fill(f"Portland {tag}, Leeds {tag}")
+    values, matches = page.get_by_label("Values, one on each line"), page.locator("#matches")
+    await values.fill(f"Portland {tag}, OR\n\n Leeds {tag}\n")
+    await expect(matches.get_by_role("link")).to_have_text([f"Leeds {tag}", f"Portland {tag}, OR"])
+    await check()
     await page.get_by_label("Name").fill(tag)
     await page.get_by_role("button", name="Add audience").click()
     await page.get_by_text("Saved.").wait_for()
-    await page.get_by_text("2 users", exact=True).wait_for()
-    await expect(page.get_by_label("Condition 1")).to_have_value("one-of")
+    await expect(values).to_have_value(f"Portland {tag}, OR\nLeeds {tag}")
+    await page.get_by_label("Condition 1").select_option("Attribute is none of")
+    await expect(matches.get_by_role("link").first).to_have_text(f"Portland {tag}")
+    await expect(matches.get_by_role("link", name=f"Portland {tag}, OR")).to_have_count(0)
+    await page.goto("/audiences")
+    await page.get_by_text(f"town is one of “Portland {tag}, OR”, “Leeds {tag}”").wait_for()
+
+
+async def test_member_with_a_space_in_the_id(page, stack):
+    """A line is one ID, so its words add no one else."""
+    tag = uuid4().hex[:8]
+    for external_id in (f"Acme {tag}", tag):
+        await add_person(stack, external_id, name=f"User {external_id}")
+    await add_list(page, tag, is_newsletter=False)
+    await page.get_by_label("Email addresses or IDs").fill(f" Acme {tag} \n\n")
+    await page.get_by_role("button", name="Add", exact=True).click()
+    await expect(page.locator("#matches").get_by_role("link")).to_have_text([f"User Acme {tag}"])
 
 
 async def test_members_from_a_mail_program_and_deleting_their_list(page, check, stack):
