@@ -13,6 +13,9 @@ def test_stored_decisions_are_read():
 def test_stored_words_do_not_change():
     """The words that are looked for in stored events are those of release 1.1."""
     assert stored_details.NO_CATEGORY == "There is no category "
+    assert stored_details.ADDRESS_OPTED_OUT == (
+        "The address has an opt-out, and this account has not confirmed the address"
+    )
     assert stored_details.ON_SUPPRESSION_LIST == "The address is on the suppression list: "
     assert stored_details.SENT_AGAIN == "[sent again: "
     assert stored_details.CANNOT_REACH == "it does not reach this address or device"

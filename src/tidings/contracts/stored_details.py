@@ -10,6 +10,8 @@ NO_CATEGORY: Final = "There is no category "
 """With the category's id, it ends the detail of a suppressed notification."""
 ON_SUPPRESSION_LIST: Final = "The address is on the suppression list: "
 """The reason of the entry follows."""
+ADDRESS_OPTED_OUT: Final = "The address has an opt-out, and this account has not confirmed the address"
+"""Begins the detail of a notification that the account's own choices would allow."""
 ON_PROVIDERS_LIST: Final = (
     "The provider did not send the email, because the address is on its own suppression list."
 )

@@ -9,9 +9,10 @@ from uuid import UUID
 from tidings.contracts.base import Outgoing
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
-from tidings.contracts.stored_details import ON_SUPPRESSION_LIST
+from tidings.contracts.stored_details import ADDRESS_OPTED_OUT, ON_SUPPRESSION_LIST
 from tidings.contracts.users.categories import Category
 from tidings.contracts.users.people import Contact
+from tidings.contracts.users.preferences import Preferences
 from tidings.contracts.users.suppressions import AllowedEmails, SuppressionReason, SuppressionTerms
 from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import now
@@ -85,18 +86,27 @@ def find_refusal(
         return listed
     if category is not None and category.required:
         return None
-    if not getattr(contact.preferences, channel):
+    if switch := _find_switch_off(contact.preferences, category, channel, sender):
+        own = contact.own_preferences
+        is_own = not own or _find_switch_off(own, category, channel, sender) == switch
+        return switch if is_own else Obstacle(reason=switch.reason, message=ADDRESS_OPTED_OUT)
+    if category and contact.has_muted(topic, category, channel):
+        return Obstacle(reason=ObstacleReason.TOPIC_MUTED, message="The user has muted the topic")
+    return None
+
+
+def _find_switch_off(
+    preferences: Preferences, category: Category | None, channel: Channel, sender: str
+) -> Obstacle | None:
+    if not getattr(preferences, channel):
         reason = ObstacleReason.CHANNEL_SWITCHED_OFF
         message = f"The user has turned off {channel}"
-    elif not contact.preferences.allow(sender, channel):
+    elif not preferences.allow(sender, channel):
         reason = ObstacleReason.SENDER_SWITCHED_OFF
         message = f"The user has turned off {channel} from the sender {sender}"
-    elif category and not category.wanted(contact.preferences, channel):
+    elif category and not category.wanted(preferences, channel):
         reason = ObstacleReason.CATEGORY_SWITCHED_OFF
         message = f"The user has turned off {category.id} by {channel}"
-    elif category and contact.has_muted(topic, category, channel):
-        reason = ObstacleReason.TOPIC_MUTED
-        message = "The user has muted the topic"
     else:
         return None
     return Obstacle(reason=reason, message=message)

@@ -6,7 +6,12 @@ from typing import Final
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
-from tidings.contracts.stored_details import NO_CATEGORY, ON_PROVIDERS_LIST, ON_SUPPRESSION_LIST
+from tidings.contracts.stored_details import (
+    ADDRESS_OPTED_OUT,
+    NO_CATEGORY,
+    ON_PROVIDERS_LIST,
+    ON_SUPPRESSION_LIST,
+)
 from tidings.contracts.users.suppressions import SuppressionReason
 from tidings.gateway.history.explain.summary import is_skipped, left_out, unreached_targets
 
@@ -22,6 +27,9 @@ _ALLOW_COUNTRY: Final = (
 _ASK_FOR_START: Final = (
     "Ask the recipient to reply START. Then send the notification again. Only delete the suppression if the "
     "number has a new owner, or the recipient has agreed in another way."
+)
+_CONFIRM_ADDRESS: Final = (
+    "If the user has proved that the address is theirs, confirm it. They can then undo its opt-out."
 )
 _NEEDS_NEW_CODE: Final = (
     "Its secret values were deleted. If it is still needed, create a new code or link, and send a new "
@@ -155,6 +163,8 @@ def _default_advice(found: Notification, reason: Reason | None) -> str | None:
 def _advice_for_reason(found: Notification, reason: Reason | None, stop: str) -> str | None:
     if left_out(found):
         return _ALL_LEFT_OUT
+    if stop.startswith(ADDRESS_OPTED_OUT):
+        return _CONFIRM_ADDRESS
     if f"{ON_SUPPRESSION_LIST}{SuppressionReason.STOPPED}" in stop:
         return _advise_resending(found, _ASK_FOR_START)
     if reason and reason in _RESEND_BY_REASON:
