@@ -102,11 +102,12 @@ async def test_kind_outlasts_a_mistake(users, change):
     assert await matching(users, attribute, **{"is": False}) == name
 
 
-async def test_removed_name_part_is_reported(users):
-    """A new name that loses an imported part causes a warning, unless the request deals with that part."""
+async def test_new_name_removes_an_imported_part(users):
+    """An imported part that the new name lacks is removed, unless the request replaces it."""
     one, other = uuid4().hex, uuid4().hex
     await imported(users, f"external_id,first name,last name\n{one},Jon,Lee\n{other},Jon,Lee")
-    assert warned_of(await users.patch(f"/users/{one}", json={"name": "John Lee"})) == ["name_part_removed"]
+    assert warned_of(await users.patch(f"/users/{one}", json={"name": "John Lee"})) == []
+    assert "first_name" not in await person(users, one)
     both = {"name": "John Lee", "attributes": {"first_name": "John"}}
     assert warned_of(await users.patch(f"/users/{other}", json=both)) == []
     assert (await person(users, other))["first_name"] == "John"

@@ -78,8 +78,7 @@ def describe_effects(form: Form, saved: User, warnings: list[RequestWarning]) ->
         )
     if any(one.code == "new_address_unconfirmed" for one in warnings):
         sentences.append(_UNCONFIRMED_CHANGE)
-    described = {"name_part_removed", "new_address_unconfirmed"}
-    return sentences + [one.message for one in warnings if one.code not in described]
+    return sentences + [one.message for one in warnings if one.code != "new_address_unconfirmed"]
 
 
 async def describe_shared_addresses(context: RequestContext, form: Form, saved: User) -> list[str]:
