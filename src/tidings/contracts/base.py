@@ -16,19 +16,19 @@ from tidings.contracts.codes import Channel
 
 LONGEST_TAG = 2_668
 """The most characters that fit into the index `users_by_locale`. A tag with all usual parts has 35."""
+_TAG = (
+    r"([A-Za-z]{2,3}(-[A-Za-z0-9]{2,8})*(-[A-WYZa-wyz0-9](-[A-Za-z0-9]{2,8})+)*"
+    r"(-[Xx](-[A-Za-z0-9]{1,8})+)?|[IiXx](-[A-Za-z0-9]{1,8})+)"
+)
+_LANGUAGE = Meta(
+    description="Language, as a BCP 47 tag. Extensions such as `-u-fw-mon` are ignored",
+    examples=["pt-BR"],
+    extra={"spelling": "language tag", "longest": LONGEST_TAG},
+)
 # Python's `$` lets a line end pass, hence the look-ahead.
-Locale = Annotated[
-    str,
-    Meta(
-        pattern=(
-            r"^([A-Za-z]{2,3}(-[A-Za-z0-9]{2,8})*(-[A-WYZa-wyz0-9](-[A-Za-z0-9]{2,8})+)*"
-            r"(-[Xx](-[A-Za-z0-9]{1,8})+)?|[IiXx](-[A-Za-z0-9]{1,8})+)(?!\n)$"
-        ),
-        description="Language, as a BCP 47 tag. Extensions such as `-u-fw-mon` are ignored",
-        examples=["pt-BR"],
-        extra={"spelling": "language tag", "longest": LONGEST_TAG},
-    ),
-]
+Locale = Annotated[str, Meta(pattern=rf"^{_TAG}(?!\n)$"), _LANGUAGE]
+LocaleOrBlank = Annotated[str, Meta(pattern=rf"^{_TAG}?(?!\n)$"), _LANGUAGE]
+"""The locale in a user's profile, where an empty text means null."""
 Slug = Annotated[str, Meta(pattern=r"^[a-z0-9][a-z0-9_.-]{0,99}(?!\n)$", examples=["welcome"])]
 DOTS = "••••••"
 """The text that replaces a secret value."""

@@ -122,7 +122,8 @@ class NotificationContent(Outgoing, ByChannel, frozen=True, kw_only=True):
     """The content of a notification, rendered again from its variables and its template version.
 
     Dots replace secret values. If there are any, the recipient's address is hidden too. With `text_hidden`,
-    dots replace all but the subject or title: another API key sent it, and you lack the scope `content:read`.
+    dots replace the text: another API key sent it, and you lack the scope `content:read`. The subject or
+    title stays, except in the category `security`.
 
     Content that came with the request is returned unchanged; its `template_id` is `inline-content`, and its
     version 0.

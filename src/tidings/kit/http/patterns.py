@@ -9,11 +9,15 @@ LINE_END = r"(?!\n)$"
 """The end of our patterns, because Python's `$` also matches before a line end. Descriptions contain only
 `$`: in JSON Schema, it does not match there, and regular expressions in Go have no look-ahead."""
 
+_TAG = (
+    r"([A-Za-z]{2,3}(-[A-Za-z0-9]{2,8})*(-[A-WYZa-wyz0-9](-[A-Za-z0-9]{2,8})+)*"
+    r"(-[Xx](-[A-Za-z0-9]{1,8})+)?|[IiXx](-[A-Za-z0-9]{1,8})+)"
+)
+_IS_TAG = "that is a language tag (BCP 47), such as `en` or `pt-BR`"
+
 WORDS = {
-    r"^([A-Za-z]{2,3}(-[A-Za-z0-9]{2,8})*(-[A-WYZa-wyz0-9](-[A-Za-z0-9]{2,8})+)*"
-    r"(-[Xx](-[A-Za-z0-9]{1,8})+)?|[IiXx](-[A-Za-z0-9]{1,8})+)(?!\n)$": (
-        "that is a language tag (BCP 47), such as `en` or `pt-BR`"
-    ),
+    rf"^{_TAG}(?!\n)$": _IS_TAG,
+    rf"^{_TAG}?(?!\n)$": _IS_TAG,
     r"^[a-z0-9][a-z0-9_.-]{0,99}(?!\n)$": (
         "of at most 100 lower-case letters, digits, `_`, `.` and `-`, the first a letter or a digit"
     ),

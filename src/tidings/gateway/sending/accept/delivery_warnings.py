@@ -16,6 +16,7 @@ from tidings.gateway.sending.accept.recipients import FanOutParticipants, Recipi
 from tidings.gateway.sending.accept.timing import (
     late_fallback_warnings,
 )
+from tidings.gateway.sending.accept.unusable_phones import phone_warnings
 from tidings.gateway.sending.accept.warnings import (
     SKIPS_DIGEST,
     UNKNOWN_ACTOR,
@@ -44,6 +45,7 @@ async def warn_of_delivery(
     if request.to is not None:
         warnings += attribute_warnings(recipients)
         warnings += address_warnings(recipients)
+        warnings += phone_warnings(recipients)
     if request.fallback is not None:
         warnings += late_fallback_warnings(recipients, by_template=content.by_template)
     if content.template.secrets:
