@@ -994,6 +994,8 @@ components:
           default: null
         follows_account:
           type: boolean
+        guest_name:
+          type: string
         topic:
           anyOf:
           - type: string
@@ -1660,6 +1662,7 @@ components:
       - soft_bounce
       - template_lacks_channel
       - topic_muted
+      - unconfirmed_address
       - unknown_sender
       - unknown_template
       - unknown_user

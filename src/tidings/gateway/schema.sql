@@ -1030,7 +1030,7 @@ CREATE FUNCTION forget_recipient() RETURNS trigger
     LANGUAGE plpgsql
     AS $$
 begin
-    new.message := new.message - 'address';
+    new.message := new.message - 'address' - 'guest_name';
     update events set recipient = null where notification_id = new.id and recipient is not null;
     return new;
 end

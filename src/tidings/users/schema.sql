@@ -220,6 +220,10 @@ CREATE TABLE mutes (
     CONSTRAINT mutes_pkey PRIMARY KEY (user_id, topic, category, channel)
 );
 CREATE INDEX mutes_by_address ON mutes (unsubscribed_address) WHERE (unsubscribed_address IS NOT NULL);
+CREATE TRIGGER convert_marketing_click AFTER UPDATE OF unsubscribed_address ON mutes
+    FOR EACH ROW
+    WHEN (((new.category = 'marketing') AND (new.unsubscribed_address IS NOT NULL)))
+    EXECUTE FUNCTION convert_marketing_click();
 
 
 CREATE TABLE opt_outs (
@@ -582,6 +586,28 @@ begin
     new.tried_by := null;
     new.next_try_at := null;
     return new;
+end
+$$;
+
+
+CREATE FUNCTION convert_marketing_click() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    AS $$
+begin
+    -- The rows of one click have one time. Besides `marketing`, they name the categories that replaced it in lists.
+    with clicked as (
+        delete from mutes
+        where (user_id, topic, channel, unsubscribed_address) = (new.user_id, new.topic, new.channel, new.unsubscribed_address)
+            and (category = new.category or muted_at = new.muted_at)
+        returning category
+    )
+    insert into opt_outs (subject, channel, category, said_at, said_by)
+    select subject, new.channel, category, coalesce(new.muted_at, now()), said_by
+    from clicked, (values (uuid_send(new.user_id), null), (new.unsubscribed_address, new.user_id)) as reached (subject, said_by)
+    order by 1, 3
+    on conflict do nothing;
+    return null;
 end
 $$;
 
