@@ -68,6 +68,17 @@ async def test_no_also_refuses_the_own_category_of_the_list(users: httpx.AsyncCl
     await users.delete(f"/categories/{name}")
 
 
+async def test_no_also_refuses_a_category_that_lists_share(users: httpx.AsyncClient) -> None:
+    """The list's broadcasts have that category, so an opt-out from marketing alone would not stop them."""
+    name, category, address = f"list-{uuid4().hex[:8]}", f"news-{uuid4().hex[:8]}", fresh_address()
+    await users.put(f"/categories/{category}", json={"name": "News"})
+    await users.put(f"/audiences/{name}", json={"name": "Trips", "category": category})
+    await imported(users, f"email,subscribed\n{address},no\n", audience=name)
+    assert {one["category"] for one in (await stored(users, address))["opt_outs"]} == {category, "marketing"}
+    await users.delete(f"/audiences/{name}")
+    await users.delete(f"/categories/{category}")
+
+
 @pytest.mark.parametrize(("last", "warns"), [("contact_id", True), ("unsubscribed", False), ("LEID", False)])
 async def test_contacts_as_unsubscribes(users: httpx.AsyncClient, last: str, warns: bool) -> None:
     """A file with many details causes a warning, unless it may well be about people who left."""

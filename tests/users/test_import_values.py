@@ -14,6 +14,7 @@ from xlsxwriter import Workbook
 from tidings.users.imports.lines import XLSX
 from tidings.users.imports.responses import NDJSON
 from users.test_import_consent import ALL, MARKETING, fresh_address, imported, refusal, refused, stored
+from users.test_import_workbooks import as_xlsx
 
 pytestmark = pytest.mark.expensive
 
@@ -57,7 +58,7 @@ async def test_error_counts_each_unknown_value(users):
         "doubtful_column",
         {"Cancelled by user": 2, "gekündigt": 1, "2026-03-04": 1, "4.3.2026": 1},
     )
-    assert "'Cancelled by user' (2 lines), 'gekündigt' (1 line)" in fault["message"]
+    assert "'Cancelled by user' (2 lines), '2026-03-04' (1 line)" in fault["message"]
     assert all(one["text"] in fault["message"] for one in fault["remedies"])
     assert await stored(users, addresses[0]) is None
 
@@ -70,10 +71,10 @@ async def test_error_counts_each_unknown_value(users):
 
 
 async def test_very_many_unknown_values(users):
-    """The error names fifty and counts the rest, and one meaning can cover all."""
+    """The error names a hundred and counts the rest, and one meaning can cover all."""
     content, addresses = table_of("Status", [f"reason {number}" for number in range(300)] + ["active"])
     (fault,) = await refusal(users, content)
-    assert (len(fault["values"]), fault["values"]["(other)"]) == (51, 250)
+    assert (len(fault["values"]), fault["values"]["(other)"]) == (101, 200)
     assert (await imported(users, content, value="Status:(other)=unsubscribed"))["opted_out"] == 300
     assert await refused(users, addresses[-1]) == []
 
@@ -203,11 +204,23 @@ async def test_answers_are_counted_by_rows(users, counts, is_doubted):
         ([""] * 9 + [f"2026-03-{day}" for day in range(10, 30)], {"(date)": 20, "(empty)": 9}),
         (["", "", "hat gekündigt"], {"(empty)": 2, "hat gekündigt": 1}),
         (["met at a fair", "met at a fair", "do not email"], {"do not email": 1, "met at a fair": 2}),
+        (["nie", "nie", *"abcdefghijklmopqrsuvwz"], {"nie": 2} | dict.fromkeys("abcdefghijklmopqrsuvwz", 1)),
         ([f"Firm {number}" for number in range(40)], None),
+        ([str(number // 2) for number in range(100)], None),
         ([f"2026-03-{day}" for day in range(10, 30)], None),
         (["Gold"] * 3, None),
     ],
-    ids=["few", "dates", "half filled", "suspect first", "all different", "only dates", "all equal"],
+    ids=[
+        "few",
+        "dates",
+        "half filled",
+        "suspect first",
+        "repeated",
+        "all different",
+        "amounts",
+        "only dates",
+        "all equal",
+    ],
 )
 async def test_review_of_columns_that_sort_people(users, cells, values):
     """Such a column refuses the file until its values have meanings. Each ignored column is counted."""
@@ -226,7 +239,7 @@ async def test_columns_with_one_name_are_explained_separately(users):
     content = f"email,Notes,Notes\n{fresh_address()},gone,\n{fresh_address()},,gone"
     faults = await refusal(users, content, **REVIEW)
     assert [one["remedies"][0]["value"] for one in faults] == [
-        "#2:gone=unsubscribed",
+        "#2:(empty)=unsubscribed",
         "#3:(empty)=unsubscribed",
     ]
 
@@ -242,22 +255,58 @@ async def test_review_of_colours_and_notes(users):
         sheet.write_column("A2", addresses)
         sheet.write("B2", "Ada", red)
         sheet.write("A3", addresses[1], red)
-        sheet.write("B4", "Cy", workbook.add_format({"font_color": "#00AA00"}))
+        sheet.write("B4", "Cy", workbook.add_format({"font_strikeout": True}))
         sheet.write_url("A5", f"mailto:{addresses[3]}", string=addresses[3])
         sheet.write_comment("B6", "Asked us\nto stop")
     query = {"kind": XLSX, "review_columns": True, "other_columns": "attributes"}
     colours, notes = await refusal(users, content.getvalue(), **query)
-    assert colours["values"] == {"(empty)": 3, "coloured like line 2": 2, "coloured like line 4": 1}
+    assert colours["values"] == {"(empty)": 3, "like line 2": 2, "like line 4": 1}
     assert notes["values"] == {"(empty)": 5, "Asked us to stop": 1}
     values = [
-        "Colours of the rows:coloured like line 2=unsubscribed",
-        "Colours of the rows:(other)=subscribed",
+        "Colours and formats of the rows:like line 2=unsubscribed",
+        "Colours and formats of the rows:(other)=subscribed",
         "Notes on the cells:Asked us to stop=unsubscribed",
         "Notes on the cells:(empty)=subscribed",
     ]
     await imported(users, content.getvalue(), value=values, **query)
     assert [await refused(users, one) for one in addresses] == [ALL, ALL, [], [], ALL, []]
     assert (await stored(users, addresses[0]))["attributes"] == {}
+
+
+async def test_review_lists_every_note(users):
+    """A single note among hundreds can be a no."""
+    content, _ = table_of("Notes", ["", *(f"ordered item {number}" for number in range(300)), "Take me off"])
+    (fault,) = await refusal(users, content, **REVIEW)
+    assert (len(fault["values"]), fault["values"]["Take me off"]) == (302, 1)
+
+
+async def test_review_of_remarks_and_nameless_columns(users):
+    """People below a remark, or with a text in a column without a heading, can be opted out."""
+    ada, bo, cy, di = addresses = [fresh_address() for _ in range(4)]
+    content = (
+        f"name,email,\nAda,{ada},\nBo,{bo},nie\nPoniżsi nie chcą:,,\nCy,{cy}\nNowi,,\nDi,{di},\nRazem: 4,,"
+    )
+    nameless, remarks = await refusal(users, content, **REVIEW)
+    assert (nameless["values"], remarks["values"]) == (
+        {"(empty)": 3, "nie": 1},
+        {"(empty)": 2, "Nowi": 1, "Poniżsi nie chcą:": 1},
+    )
+    values = ["#3:nie=unsubscribed", "Remarks above the rows:Poniżsi nie chcą:=unsubscribed"]
+    values += ["#3:(other)=subscribed", "Remarks above the rows:(other)=subscribed"]
+    assert (await imported(users, content, value=values, **REVIEW))["created"] == 4
+    assert [await refused(users, one) for one in addresses] == [[], ALL, ALL, []]
+
+
+async def test_review_of_other_sheets(users):
+    """A person whose address is also on another sheet can be opted out."""
+    ada, bo = fresh_address(), fresh_address()
+    content = as_xlsx(Readers=[["email"], [ada], [bo]], Left=[["Who"], [bo.upper()]], Costs=[[7]])
+    query = {**REVIEW, "kind": XLSX, "sheet": "Readers"}
+    (fault,) = await refusal(users, content, **query)
+    assert fault["values"] == {"(empty)": 1, "Left": 1}
+    values = [f"Other sheets with the address:{one}" for one in ("Left=unsubscribed", "(empty)=subscribed")]
+    await imported(users, content, value=values, **query)
+    assert (await refused(users, ada), await refused(users, bo)) == ([], ALL)
 
 
 # No word of ours has the letters `qj`.

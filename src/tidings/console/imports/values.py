@@ -12,7 +12,7 @@ from tidings.kit.errors import FieldFault
 PREFIX: Final = "values"
 """The beginning of the names of all these fields."""
 
-_LABELS: Final = {EMPTY_VALUE: "An empty cell", ANY_DATE: "A date", OTHER_VALUES: "Any other value"}
+_LABELS: Final = {EMPTY_VALUE: "Empty", ANY_DATE: "A date", OTHER_VALUES: "Any other value"}
 
 type Meanings = dict[str, dict[str, str]]
 """For each column, the meaning of each value."""

@@ -41,9 +41,9 @@ _CONSENT: Final = {
 }
 _EMPTY_CELLS: Final = {EMPTY_MEANS_NO: "empty means no", EMPTY_MEANS_NOTHING: "empty changes nothing"}
 _ANSWERS: Final = {
-    "unsubscribed": "“Yes” means that the person wants no {}",
-    "blocklisted": "“Yes” means that the person wants no {}, whatever their category",
-    "marketing opt out": "“Yes” means that the person wants no marketing, but still wants other {}",
+    "unsubscribed": "“Yes” or a date means that the person wants no {}",
+    "blocklisted": "“Yes” or a date means that the person wants no {}, whatever their category",
+    "marketing opt out": "“Yes” or a date means that the person wants no marketing, but still wants other {}",
     "subscribed": "“Yes” means that the person wants {}",
     "subscription status": "It has words such as “unsubscribed” or “cancelled”, and those people want no {}",
     "reason of an opt-out": "It says why the person has unsubscribed. Everyone with a text in it wants no {}",
@@ -53,8 +53,9 @@ _ANSWERS: Final = {
     AS_NOTHING: "It is about something else. Do not import it, and unsubscribe no one",
 }
 _ANSWERS_FOR_EMPTY: Final = {
-    EMPTY_MEANS_NO: "“Yes” or a tick means that the person wants {}. An empty cell means no",
-    EMPTY_MEANS_NOTHING: "“Yes” or a tick means that the person wants {}. An empty cell unsubscribes no one",
+    EMPTY_MEANS_NO: "“Yes”, a tick or a date means that the person wants {}. An empty cell means no",
+    EMPTY_MEANS_NOTHING: "“Yes”, a tick or a date means that the person wants {}. "
+    "An empty cell unsubscribes no one",
 }
 _OF_USERS: Final[Mapping[str, Mapping[str, str]]] = {
     "User": {**_FIELDS, AS_ATTRIBUTE: "Attribute", AS_NOTHING: "Do not import"},
@@ -120,7 +121,10 @@ def corrections_of_keys(categories: Collection[str]) -> Mapping[str, Mapping[str
 
 def name_column(column: str, outline: ImportOutline) -> str:
     """The heading of a column that the API names by its heading, or by `#` and its number."""
-    numbered = {f"#{place}": f"{one.name} (column {place})" for place, one in enumerate(outline.columns, 1)}
+    numbered = {
+        f"#{place}": f"{one.name} (column {place})" if one.name else f"Column {place}"
+        for place, one in enumerate(outline.columns, 1)
+    }
     return numbered.get(column, column)
 
 

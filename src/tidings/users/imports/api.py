@@ -145,8 +145,9 @@ Review = Annotated[
     bool,
     QueryParameter(
         description="Refuse a table until `value` or `column` explains each unknown column that can sort "
-        "people: one with few values, or with dates or any text in only some rows. In an .xlsx file, the "
-        "colours and notes of rows count as such columns. The columns of a known export need nothing"
+        "people: one with few values, a repeated text, or cells in only some rows. Remarks between the rows "
+        "count as such a column, and so do the formats, notes and other sheets of an .xlsx file. The columns "
+        "of a known export need nothing"
     ),
 ]
 FirstRows = Annotated[
@@ -267,7 +268,7 @@ async def import_users(
     list_category = await _check_list(import_store, audience_store, audience, may_be_new=bool(own_list))
 
     phones = _build_phone_reader(phone_country or phone_numbers.country)
-    subject = replace(subject, implied=_find_implied_category(audience, list_category, subject, corrections))
+    subject = replace(subject, implied=_find_implied_category(list_category, subject, corrections))
     options = Options(
         phones, other_columns, date_order, decimal_mark, corrections, confirmed, subject, reviews
     )
@@ -431,13 +432,14 @@ async def _check_list(
 
 
 def _find_implied_category(
-    audience: str | None, list_category: str | None, subject: Subject, corrections: Corrections
+    list_category: str | None, subject: Subject, corrections: Corrections
 ) -> str | None:
-    """The list's own category, unless the caller has named a category, or a column for this one."""
-    if not audience or list_category != audience:
+    """The optional category of the list, unless the caller has named a category, or a column for this one."""
+    category = subject.categories.get(list_category or "")
+    if category is None or category.required:
         return None
-    is_named = subject.category or AS_CATEGORY + audience in corrections.meanings.values()
-    return None if is_named else list_category
+    is_named = subject.category or AS_CATEGORY + category.id in corrections.meanings.values()
+    return None if is_named else category.id
 
 
 def _build_phone_reader(country: str | None) -> ImportedPhones:
@@ -461,7 +463,7 @@ async def _open_upload(
     *,
     with_marks: bool = False,
 ) -> AsyncIterator[Grid | TextFile]:
-    """The table in an upload, or the text of NDJSON. `with_marks` also reads a sheet's colours and notes."""
+    """The table in an upload, or the text of NDJSON. `with_marks` also reads a sheet's formats and notes."""
     media_type, parameters = request.content_type
     if media_type == XLSX:
         async with (

@@ -106,7 +106,7 @@ class CsvGrid:
 
 
 type Marks = Mapping[str, Mapping[int, str]]
-"""The colours and the notes of a sheet's rows: a name for each kind, and a text for each marked line."""
+"""What sets rows apart besides their cells, such as a colour: for each kind, a text for each marked line."""
 
 
 class ListedGrid:

@@ -10,6 +10,7 @@ from tidings.users.imports.reading.attribute_keys import AttributeKeys
 from tidings.users.imports.reading.cells import Cells, unmark
 from tidings.users.imports.reading.columns import (
     ACCOUNT_ID,
+    IDENTIFYING,
     IGNORED,
     ColumnNames,
     OtherColumns,
@@ -21,10 +22,11 @@ from tidings.users.imports.reading.doubts import MAX_REMEMBERED, Watch
 from tidings.users.imports.reading.exports import UNSUBSCRIBES, doubt_provider_list, find_export
 from tidings.users.imports.reading.names import EVERYTHING, TEXTS, ColumnPart, is_consent
 from tidings.users.imports.reading.subjects import Subject
-from tidings.users.imports.reading.values import ColumnValues, ValueCounts
+from tidings.users.imports.reading.values import FEW_VALUES, ColumnValues, ValueCounts
 
 MAX_REVIEWED = 20_000
 """Number of different cells that a review counts, in all columns together."""
+MAX_REVIEWED_OF_COLUMN = 500
 
 
 class ColumnDoubts:
@@ -48,7 +50,10 @@ class ColumnDoubts:
         self._export = find_export(header.cells)
         self._choices = [(place, one) for place, one in enumerate(header.first_fields) if is_consent(one)]
         self._left_out = [place for place, one in enumerate(header.fields) if reviews and one == IGNORED]
-        places = {*header.unknown, *header.values, *dict(self._choices), *self._left_out}
+        self._nameless = [place for place, one in enumerate(header.fields) if reviews and one is None]
+        self._naming = [place for place, one in enumerate(header.first_fields) if one in IDENTIFYING]
+        self._naming += header.phones
+        places = {*header.unknown, *header.values, *dict(self._choices), *self._left_out, *self._nameless}
         self._watches = {place: self._watch_column(place) for place in sorted(places)}
         emails = [place for place, one in enumerate(header.fields) if one == "email"]
         self._addresses = {
@@ -61,18 +66,19 @@ class ColumnDoubts:
 
     def _watch_column(self, place: int) -> Watch:
         header = self._header
-        name = header.cells[place]
+        name = header.cells[place] or f"#{place + 1}"
         consent = header.first_fields[place] if is_consent(header.first_fields[place]) else None
         # An export's own columns say who gets messages. But any table can have the common names of some.
         is_export = self._export and not (self._reviews and self._export.among_first)
         is_doubtful = not (is_export or self._has_own_advice(name))
-        most = max(MAX_REMEMBERED, MAX_REVIEWED // len(header.cells))
+        is_unknown = place in header.unknown or place in self._nameless
+        most = min(max(MAX_REMEMBERED, MAX_REVIEWED // len(header.cells)), MAX_REVIEWED_OF_COLUMN)
         return Watch(
             name,
             consent,
             self._subject,
             header.values.get(place) or ColumnValues({}, has_known_words=bool(consent)),
-            is_stated=place in header.stated or not (consent or place in header.unknown),
+            is_stated=place in header.stated or not (consent or is_unknown),
             knows_empty=place in header.empty_cells,
             doubts_answers=is_doubtful and name not in header.marks,
             doubts_sorting=self._reviews and (is_doubtful or name in header.marks),
@@ -88,6 +94,8 @@ class ColumnDoubts:
     def see(self, row: Cells) -> None:
         """Take note of a row's cells."""
         cells = row.cells + [""] * (len(self._header.cells) - len(row.cells))
+        if self._naming and not any(map(cells.__getitem__, self._naming)):
+            return  # it is rejected anyway, and may be a remark or a sum
         for place, watch in self._watches.items():
             # A line needs no answer about a channel whose address it leaves empty.
             cell = unmark(cells[place], is_ours=self._header.is_ours) if "'" in cells[place] else cells[place]
@@ -108,7 +116,8 @@ class ColumnDoubts:
 
     def count_left_out(self) -> dict[int, dict[str, int]]:
         """In a review, the commonest values of each ignored column, by its index."""
-        return {place: one.list_values() for place in self._left_out if (one := self._watches[place].counts)}
+        counts = {place: self._watches[place].counts for place in self._left_out}
+        return {place: one.list_values(most=FEW_VALUES) for place, one in counts.items() if one}
 
     def list_faults(self) -> Iterator[FieldFault]:
         """All doubts. If unknown columns are refused, the last fault names the remaining ones."""
@@ -128,7 +137,7 @@ class ColumnDoubts:
         lower_names = Counter(map(str.casefold, names))
         for place, watch in self._watches.items():
             # An answer about a name would apply to all columns with that name.
-            is_unique = lower_names[names[place].casefold()] == 1
+            is_unique = names[place] and lower_names[names[place].casefold()] == 1
             if doubt := watch.describe_doubt(names[place] if is_unique else f"#{place + 1}"):
                 yield doubt
             elif place in self._header.unknown and place not in self._header.values:

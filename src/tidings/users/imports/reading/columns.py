@@ -68,8 +68,8 @@ class ColumnNames:
     A column can have two fields, which are separated by a line end. `unknown` lists the indexes of unknown
     columns, and `stated` of those whose meaning the caller has named. `empty_cells` has the cell that an
     empty one stands for, where that is known. `phones` lists the indexes of phone numbers, the best first.
-    `values` has the meanings that the caller has given to the values of a column. The last columns are a
-    sheet's `marks`.
+    `values` has the meanings that the caller has given to the values of a column. The last columns are the
+    `marks`.
 
     `above` contains the rows before the header. If the file has no header, `first_row` has the cells of its
     `line`, and the columns are numbered. `name` reads the names of a later header.
@@ -183,11 +183,10 @@ async def read_below(grid: Grid, header: ColumnNames) -> AsyncIterator[Cells]:
     if not header.first_row:
         await anext(rows, None)
     async for row in rows:
-        # A row without an address may be a heading, which a further cell would disguise.
-        if header.marks and any(map(is_contact, row.cells)):
-            row.cells.extend(texts.get(row.line, "") for texts in header.marks.values())
-        elif header.marks:
-            row.cells.extend("" for _ in header.marks)
+        if header.marks:
+            width = len(header.cells) - len(header.marks)
+            padded = (row.cells + [""] * width)[:width]
+            row.cells[:] = [*padded, *(texts.get(row.line, "") for texts in header.marks.values())]
         yield row
 
 

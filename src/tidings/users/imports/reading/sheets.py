@@ -78,9 +78,7 @@ class Sheet:
         """The row and column of each cell that is struck through, from 0."""
         styles = self._parse_styles()
         fonts = {
-            str(number)
-            for number, font in enumerate(styles.iterfind("{*}fonts/{*}font"))
-            if any(one.get("val") not in {"0", "false"} for one in font.iterfind("{*}strike"))
+            str(number) for number, font in enumerate(styles.iterfind("{*}fonts/{*}font")) if _is_struck(font)
         }
         formats = enumerate(styles.iterfind("{*}cellXfs/{*}xf"))
         struck = {number for number, one in formats if one.get("fontId") in fonts}
@@ -90,10 +88,12 @@ class Sheet:
             if int(style) in struck
         ]
 
-    def coloured_rows(self) -> dict[int, frozenset[str]]:
-        """The backgrounds and the colours of text in each row that has some, by its number from 1."""
+    def formatted_rows(self) -> dict[int, frozenset[str]]:
+        """The backgrounds, the colours of text and the strokes through it, by the row's number from 1."""
         styles = self._parse_styles()
-        fonts = [_name_colour(font) for font in styles.iterfind("{*}fonts/{*}font")]
+        fonts = [
+            _name_colour(font) + "struck" * _is_struck(font) for font in styles.iterfind("{*}fonts/{*}font")
+        ]
         # The first font is the sheet's usual one, and the first two fills are reserved.
         inks = {str(number): colour for number, colour in enumerate(fonts) if colour and colour != fonts[0]}
         colours = {
@@ -170,6 +170,10 @@ class Sheet:
 
     def _parse_part(self, path: str) -> Element:
         return fromstring(self._read_part(path))  # noqa: S314 - in a process with limits
+
+
+def _is_struck(font: Element) -> bool:
+    return any(one.get("val") not in {"0", "false"} for one in font.iterfind("{*}strike"))
 
 
 def _name_colour(font: Element) -> str:

@@ -16,7 +16,7 @@ MAX_LISTED = 20
 class Subject:
     """What the caller says about a file. `categories` contains all stored ones.
 
-    `implied` is the own category of the file's list, which an opt-out from marketing stops too.
+    `implied` is the category of the file's list, which an opt-out from marketing stops too.
     """
 
     means: ImportMeaning = ImportMeaning.SUBSCRIBERS

@@ -23,6 +23,7 @@ from tidings.users.imports.reading.doubts import MAX_DOUBTS
 from tidings.users.imports.reading.empty_cells import DetailColumns
 from tidings.users.imports.reading.exports import find_export
 from tidings.users.imports.reading.headers import add_marks, add_values, read_header
+from tidings.users.imports.reading.headings import find_headings
 from tidings.users.imports.reading.misfits import check_rows
 from tidings.users.imports.reading.names import ATTRIBUTE, ColumnPart, is_consent
 from tidings.users.imports.reading.phones import ImportedPhones
@@ -62,8 +63,9 @@ async def read_users(grid: Grid, options: Options, report: Report) -> AsyncItera
     options = replace(options, others=others)
     subject = options.subject
     header = read_header(header, others, options.corrections, subject)
-    if isinstance(grid, ListedGrid):
-        header = add_marks(header, grid.marks)
+    if options.reviews_columns:
+        of_sheet = grid.marks if isinstance(grid, ListedGrid) else {}
+        header = add_marks(header, {**of_sheet, **await find_headings(grid, header)})
     header = add_values(header, options.corrections.values, others)
     keys = AttributeKeys(header, subject, options.corrections)
 
@@ -104,7 +106,7 @@ def _of_cells(
     try:
         if choices:
             consent = consent_in(choices, has_phone="phone" in given, category=options.subject.category)
-    except ValueError as error:  # only in a row that the check of the file took for a total or a header
+    except ValueError as error:  # only in a row that names no one, which the check of the file skips
         faults.append(advise(str(error)))
     notes = shorten(line, given)
     if faults:

@@ -16,7 +16,6 @@ from tidings.users.readings.dates import date_of
 
 MAX_VALUE = 100
 """Cells that begin with so many equal characters have the same value."""
-MAX_NAMED_VALUES = 50
 FEW_VALUES = 10
 
 _LONGEST_DATE = 40
@@ -137,18 +136,25 @@ class ValueCounts:
         return True
 
     def can_sort_people(self) -> bool:
-        """Whether the column divides its lines into groups: by a few values, by dates, or by empty cells."""
+        """Whether the column has groups of lines: by few values, dates, empty cells or a repeated text."""
         values = self._count_values(self.cells)
         if len(values) <= 1:
             return False
         in_few = sum(count for _, count in values.most_common(FEW_VALUES))
-        return ANY_DATE in values or EMPTY_VALUE in values or in_few * 2 > values.total() + self.others
+        if EMPTY_VALUE in values or ANY_DATE in values or in_few * 2 > values.total() + self.others:
+            return True
+        return any(count > 1 and any(map(str.isalpha, value)) for value, count in values.items())
 
-    def list_values(self, is_wanted: Callable[[str], bool] = lambda _: True) -> dict[str, int]:
-        """The commonest values with their counts, but before them those with words such as `unsubscribe`."""
+    def list_values(
+        self, is_wanted: Callable[[str], bool] = lambda _: True, *, most: int = 0
+    ) -> dict[str, int]:
+        """The commonest values with their counts, but before them those with words such as `unsubscribe`.
+
+        Equally common values are in the order of the alphabet, so that an odd note stands out.
+        """
         values = self._count_values(filter(is_wanted, self.cells))
-        ordered = sorted(values, key=lambda one: (not is_about_consent(one), -values[one]))
-        named = {one: values[one] for one in (*ordered[:MAX_NAMED_VALUES], EMPTY_VALUE) if one in values}
+        ordered = sorted(values, key=lambda one: (not is_about_consent(one), -values[one], one.casefold()))
+        named = {one: values[one] for one in ordered[: most or None]}
         others = self.others + values.total() - sum(named.values())
         return named | {OTHER_VALUES: others} if others else named
 

@@ -23,16 +23,13 @@ from tidings.users.imports.advice import advise
 from tidings.users.imports.batches import Report, note
 from tidings.users.imports.lines import MAX_BYTES, UNCALCULATED, TooLargeImport, UnreadableImport
 from tidings.users.imports.reading.cells import Cells, ListedGrid, Marks, is_contact
+from tidings.users.imports.reading.sheet_marks import find_marks
 from tidings.users.imports.reading.sheets import Sheet
-from tidings.users.imports.reading.values import MAX_VALUE
 
 MAX_PACKED = 16 * 1024 * 1024
 MAX_UNPACKED = 128 * 1024 * 1024
 LIMITS = ProcessLimits(seconds=8, memory=WORKBOOK_BYTES, expendable=True)
 """The gateway waits ten seconds for the columns of a sheet."""
-
-COLOURS = "Colours of the rows"
-NOTES = "Notes on the cells"
 
 _ROWS = msgspec.json.Decoder(Cells)
 _EXACT = 10**15
@@ -164,7 +161,7 @@ def read_sheet(
             _refuse_hidden(rows, source.hidden_rows())
             _refuse_struck(rows, source.struck_cells())
             adjustments = list(_find_adjustments(source, rows))
-            marks = _find_marks(source, rows) if with_marks else {}
+            marks = find_marks(content, source, rows) if with_marks else {}
             del source  # the XML is larger than the result
             return _encode_rows(rows), adjustments, marks
     except (CalamineError, *_OF_DAMAGE) as error:
@@ -208,22 +205,6 @@ def _find_adjustments(source: Sheet, rows: list[list[object]]) -> Iterator[tuple
             "format their column as text, and enter them again"
         )
         yield note(Adjustment.SHORTENED_CELLS, rounded[0], message), len(rounded)
-
-
-def _find_marks(source: Sheet, rows: list[list[object]]) -> Marks:
-    """The colours and notes of the rows with an address. A colour is named after its first such row."""
-
-    def has_contact(number: int) -> bool:
-        return 0 < number <= len(rows) and any(is_contact(str(cell).strip()) for cell in rows[number - 1])
-
-    names: dict[frozenset[str], str] = {}
-    colours = {
-        number: names.setdefault(own, f"coloured like line {number}")
-        for number, own in source.coloured_rows().items()
-        if has_contact(number)
-    }
-    notes = {number: text[:MAX_VALUE] for number, text in source.notes().items() if has_contact(number)}
-    return {name: texts for name, texts in ((COLOURS, colours), (NOTES, notes)) if texts}
 
 
 def _is_rounded(cell: object) -> bool:
