@@ -205,6 +205,7 @@ async def test_answers_are_counted_by_rows(users, counts, is_doubted):
         (["", "", "hat gekündigt"], {"(empty)": 2, "hat gekündigt": 1}),
         (["met at a fair", "met at a fair", "do not email"], {"do not email": 1, "met at a fair": 2}),
         (["nie", "nie", *"abcdefghijklmopqrsuvwz"], {"nie": 2} | dict.fromkeys("abcdefghijklmopqrsuvwz", 1)),
+        (["a (nie)", *"bcdefghijklmopqrsuvwz"], dict.fromkeys(["a (nie)", *"bcdefghijklmopqrsuvwz"], 1)),
         ([f"Firm {number}" for number in range(40)], None),
         ([str(number // 2) for number in range(100)], None),
         ([f"2026-03-{day}" for day in range(10, 30)], None),
@@ -216,6 +217,7 @@ async def test_answers_are_counted_by_rows(users, counts, is_doubted):
         "half filled",
         "suspect first",
         "repeated",
+        "brackets",
         "all different",
         "amounts",
         "only dates",
@@ -295,6 +297,13 @@ async def test_review_of_remarks_and_nameless_columns(users):
     values += ["#3:(other)=subscribed", "Remarks above the rows:(other)=subscribed"]
     assert (await imported(users, content, value=values, **REVIEW))["created"] == 4
     assert [await refused(users, one) for one in addresses] == [[], ALL, ALL, []]
+
+
+async def test_review_of_remarks_in_names_and_numbers(users):
+    """Brackets in a name and words in a phone number are values too."""
+    rows = [f"{fresh_address()},{cells}" for cells in ("Ada,", "Bo (nie pisać),", "Cy,no emails please")]
+    (fault,) = await refusal(users, "\n".join(["email,name,phone", *rows]), **REVIEW)
+    assert fault["values"] == {"(empty)": 1, "(nie pisać)": 1, "no emails please": 1}
 
 
 async def test_review_of_other_sheets(users):

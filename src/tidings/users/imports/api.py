@@ -145,9 +145,9 @@ Review = Annotated[
     bool,
     QueryParameter(
         description="Refuse a table until `value` or `column` explains each unknown column that can sort "
-        "people: one with few values, a repeated text, or cells in only some rows. Remarks between the rows "
-        "count as such a column, and so do the formats, notes and other sheets of an .xlsx file. The columns "
-        "of a known export need nothing"
+        "people: one with few values, a repeated text, or cells in only some rows. Remarks between rows or "
+        "in names count as such a column, and so do the formats, notes and other sheets of an .xlsx file. "
+        "The columns of a known export need nothing"
     ),
 ]
 FirstRows = Annotated[

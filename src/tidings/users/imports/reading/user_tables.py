@@ -23,10 +23,10 @@ from tidings.users.imports.reading.doubts import MAX_DOUBTS
 from tidings.users.imports.reading.empty_cells import DetailColumns
 from tidings.users.imports.reading.exports import find_export
 from tidings.users.imports.reading.headers import add_marks, add_values, read_header
-from tidings.users.imports.reading.headings import find_headings
 from tidings.users.imports.reading.misfits import check_rows
 from tidings.users.imports.reading.names import ATTRIBUTE, ColumnPart, is_consent
 from tidings.users.imports.reading.phones import ImportedPhones
+from tidings.users.imports.reading.remarks import find_remarks
 from tidings.users.imports.reading.rows import Options, Row, at_fault
 from tidings.users.imports.reading.surveys import Table
 from tidings.users.imports.reading.uploads import read_table
@@ -65,7 +65,7 @@ async def read_users(grid: Grid, options: Options, report: Report) -> AsyncItera
     header = read_header(header, others, options.corrections, subject)
     if options.reviews_columns:
         of_sheet = grid.marks if isinstance(grid, ListedGrid) else {}
-        header = add_marks(header, {**of_sheet, **await find_headings(grid, header)})
+        header = add_marks(header, {**of_sheet, **await find_remarks(grid, header)})
     header = add_values(header, options.corrections.values, others)
     keys = AttributeKeys(header, subject, options.corrections)
 

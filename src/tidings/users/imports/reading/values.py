@@ -136,14 +136,16 @@ class ValueCounts:
         return True
 
     def can_sort_people(self) -> bool:
-        """Whether the column has groups of lines: by few values, dates, empty cells or a repeated text."""
+        """Whether the column has groups of lines: by few values, dates, empty cells or remarks."""
         values = self._count_values(self.cells)
         if len(values) <= 1:
             return False
         in_few = sum(count for _, count in values.most_common(FEW_VALUES))
         if EMPTY_VALUE in values or ANY_DATE in values or in_few * 2 > values.total() + self.others:
             return True
-        return any(count > 1 and any(map(str.isalpha, value)) for value, count in values.items())
+        # A repeated text, or one with brackets, may be a remark in a column of names or notes.
+        texts = (value for value, count in values.items() if count > 1 or "(" in value)
+        return any(map(str.isalpha, "".join(texts)))
 
     def list_values(
         self, is_wanted: Callable[[str], bool] = lambda _: True, *, most: int = 0
