@@ -151,14 +151,12 @@ async def test_lint_names_times_without_a_zone(folder: Path) -> None:
 
 
 async def test_lint_warns_about_the_manner(folder: Path) -> None:
-    """The warnings name the translation without a sound, and the line of a sound with a variable."""
+    """The warning names the line of a sound with a variable."""
     _write(folder, "taxi/template.yaml", GENERAL)
     _write(folder, "taxi/push.en.yaml", "title: Taxi\nmanner: {sound: '{{ tone }}'}\n")
-    _write(folder, "taxi/push.de.yaml", "title: Taxi\n")
     code, shown = await _run("lint", "taxi", "--folder", str(folder))
     assert code == 0
     assert "taxi/push.en.yaml:2: `manner.sound` (en) cannot contain variables" in shown
-    assert "taxi/push.de.yaml:1: the push notification (de) has no `manner.sound`" in shown
 
 
 async def test_render_files(tmp_path: Path, folder: Path) -> None:

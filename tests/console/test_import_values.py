@@ -82,6 +82,18 @@ async def test_changing_an_answer(page):
     await page.get_by_role("heading", name="1 question before you import").wait_for()
 
 
+async def test_column_that_becomes_the_name(page):
+    """Its answer is dropped, and the remark in it is a new question."""
+    await page.goto("/import-people")
+    await choose(page, "shop.csv", table_of("Klient", "Ada", "Bo (nie)")[0])
+    await answer(page, "“Klient”", "Bo (nie)")
+    await page.get_by_role("button", name="Use this answer").click()
+    await page.get_by_role("button", name="Import 2 users").wait_for()
+    await page.get_by_label("Read Klient as").select_option("name")
+    await expect(page.get_by_role("group", name="Remarks in names")).to_contain_text("“(nie)” 1 line")
+    await expect(page.locator("#answered")).to_have_count(0)
+
+
 async def test_no_list_needs_no_answers(plain_page):
     """The questions are for lists. A list that is chosen only at the last step brings them back."""
     page = plain_page

@@ -12,7 +12,7 @@ from tidings.kit.http.lazy_routes import prepared_routes
 LONGEST_PATTERN = 10_000
 KNOWN = {
     *("?action", "?address", "?audience", "?before", "?category", "?column", "?cursor", "?email"),
-    *("?phone_country", "?prefix", "?reason", "?sheet", "?subject", "?topic"),
+    *("?phone_country", "?prefix", "?reason", "?sheet", "?subject", "?topic", "?value"),
     *("NotificationFields.variables", "NewRepeat.variables", "DeadLetterPatch.variables"),
     *("RenderRequest.variables", "TestRequest.variables", "TemplateContent.sample", "TemplateContent.schema"),
     *("NewVersion.sample", "NewVersion.schema"),

@@ -138,6 +138,7 @@ async def test_value_in_an_unknown_column(users, others, attributes):
     [
         ({"value": "Plna:Ended=unsubscribed"}, "names no column"),
         ({"value": "email:Ended=unsubscribed"}, "names no column"),
+        ({"value": ["Plan:Endet=unsubscribed", "Plan:(other)=subscribed"]}, "has no value 'endet'"),
         ({"value": "Plan:Ended=no"}, "does not say what a value means"),
         ({"value": "Ended=unsubscribed"}, "does not say what a value means"),
         ({"value": "Plan:Ended=subscribed", "means": "unsubscribes"}, "Leave this out"),

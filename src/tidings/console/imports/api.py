@@ -22,6 +22,7 @@ from tidings.console.imports.questions import Question, ask_about
 from tidings.console.imports.upload import ENCODINGS, Upload, phone_countries
 from tidings.console.imports.values import encode, label_of_value, list_refusals, read_meanings
 from tidings.console.imports.words import (
+    WITHOUT_VALUES,
     corrections_of_keys,
     label_of_correction,
     name_column,
@@ -37,7 +38,7 @@ from tidings.contracts.audiences import NewAudience
 from tidings.contracts.base import slug_of
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import ImportColumn, ImportCounts, ImportFault, ImportMeaning, ImportOutline
-from tidings.contracts.users.imports import ADD_CATEGORY, AS_NOTHING, ImportProblem
+from tidings.contracts.users.imports import ADD_CATEGORY, ImportProblem
 from tidings.kit.concurrency.turns import Demand, estimate_reading
 from tidings.kit.errors import ContentTooLarge
 from tidings.kit.formats.spreadsheets import table_text
@@ -201,7 +202,7 @@ class _ImportPage:
             if not places:
                 self._keys[column] = meaning
         for place, one in enumerate(self._outline.columns):
-            if self._corrections[place] == AS_NOTHING:
+            if self._corrections[place] in WITHOUT_VALUES:
                 self._meanings.pop(one.name, None)
                 self._meanings.pop(f"#{place + 1}", None)
 

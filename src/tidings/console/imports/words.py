@@ -30,6 +30,8 @@ _FIELDS: Final = {
     "locale": "Language",
     "time_zone": "Time zone",
 }
+WITHOUT_VALUES: Final = frozenset({*_FIELDS, AS_NOTHING})
+"""The corrections after which no value of a column can mean no."""
 _CONSENT: Final = {
     "subscribed": "Subscribed (no: no marketing)",
     "unsubscribed": "Unsubscribed (yes: no messages)",

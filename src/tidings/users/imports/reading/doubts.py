@@ -53,7 +53,7 @@ from tidings.users.imports.reading.names import (
     plain,
 )
 from tidings.users.imports.reading.subjects import Subject
-from tidings.users.imports.reading.values import ColumnValues, ValueCounts
+from tidings.users.imports.reading.values import ColumnValues, ValueCounts, key_of_value
 from tidings.users.readings.words import boolean_of
 
 MAX_DOUBTS = 50
@@ -103,6 +103,7 @@ class Watch:
     _suspect: tuple[int, str] | None = None
     _seen: set[str] = field(default_factory=set)
     _unknown: ValueCounts = field(default_factory=lambda: ValueCounts(MAX_REMEMBERED))
+    _missing: set[str] = field(init=False)
     _needs_meanings: bool = field(init=False)
     _is_unread: bool = field(init=False)
     _is_doubted: bool = field(init=False)
@@ -112,6 +113,7 @@ class Watch:
     gives_reasons: bool = field(init=False)
 
     def __post_init__(self) -> None:
+        self._missing = self.values.list_needed()
         self._needs_meanings = bool(self.consent or self.values.meanings)
         self.is_stated |= self._needs_meanings and not self.values.has_known_words
         self._is_unread = self.consent is None and not self.is_stated
@@ -146,6 +148,8 @@ class Watch:
     def _see_choice(self, line: int, cell: str) -> None:
         if cell in self._seen:
             return
+        if self._missing:
+            self._missing.discard(key_of_value(cell))
         # Later cells can still show that a custom status is about the subscription.
         strictest = self.consent and self.consent.replace(ColumnPart.CUSTOM_STATUS, ColumnPart.ANY_STATUS)
         word = None if cell in self._unknown.cells else self.values.translate(strictest, cell)
@@ -183,6 +187,11 @@ class Watch:
         """The doubt, once all cells are seen. `column` is the name in a correction; None in NDJSON."""
         if UNCALCULATED in self._unknown.cells:
             return advise(describe_error(UNCALCULATED, self.name))
+        if self._missing:
+            missing = ", ".join(map(repr, sorted(self._missing)))
+            return advise(
+                f"The {noun} {self.name[:100]!r} has no value {missing}. Correct or remove its meaning"
+            )
         found = self._find_doubt()
         if found is None:
             return None

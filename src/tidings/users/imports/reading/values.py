@@ -27,6 +27,11 @@ def name_value(cell: str) -> str:
     return " ".join(cell.split())[:MAX_VALUE].rstrip() or EMPTY_VALUE
 
 
+def key_of_value(cell: str) -> str:
+    """The form in which values are compared. It is shortened again, because `ß` becomes longer."""
+    return name_value(name_value(cell).casefold())
+
+
 def looks_like_date(cell: str) -> bool:
     """Whether a cell is written like a date. All dates of one form are judged once."""
     return len(cell) <= _LONGEST_DATE and _is_form_of_date(cell.translate(_ALL_ONES))
@@ -59,8 +64,15 @@ class ColumnValues:
         return self.meanings.get(OTHER_VALUES)
 
     def _find_meaning(self, cell: str) -> str | None:
-        own = self.meanings.get(name_value(name_value(cell).casefold()))  # `ß` becomes longer
+        own = self.meanings.get(key_of_value(cell))
         return own or (self.meanings.get(ANY_DATE) if looks_like_date(cell) else None)
+
+    def list_needed(self) -> set[str]:
+        """The values that must occur. If one is misspelt, its people would be among the subscribed others."""
+        if self.meanings.get(OTHER_VALUES) != ValueMeaning.SUBSCRIBED:
+            return set()
+        refusing = {value for value, one in self.meanings.items() if one != ValueMeaning.SUBSCRIBED}
+        return refusing - {EMPTY_VALUE, ANY_DATE}
 
     @property
     def added_field(self) -> str | None:
