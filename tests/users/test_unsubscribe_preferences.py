@@ -75,6 +75,16 @@ async def test_preference_centre_shows_switches(users: httpx.AsyncClient, user_i
     assert page.words.count("Always on") == 2
 
 
+async def test_switch_of_a_channel_says_what_it_turns_on(
+    users: httpx.AsyncClient, user_id: str, path: str
+) -> None:
+    """While a channel is off, its categories look off too, so the page says that they come back with it."""
+    note = "you get the messages above again"
+    assert note not in (await opened(users, path)).words
+    await users.put(f"/users/{user_id}/preferences", json={"push": False})
+    assert note in (await opened(users, path)).words
+
+
 async def test_switches_for_optional_channels(
     users_settings: UsersSettings, user_id: str, users: httpx.AsyncClient, path: str
 ) -> None:

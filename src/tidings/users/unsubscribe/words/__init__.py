@@ -129,6 +129,7 @@ class Words(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     stop_all: str
     stop_all_of: str
     other_senders_too: str
+    turns_on_the_rest: str
     resume_all: str
     always_on: str
     save: str
