@@ -169,8 +169,8 @@ class Watch:
         )
         if is_suspect:
             self._suspect = line, cell
-        is_counted = counts.add(cell, is_notable=is_suspect or boolean_of(cell) is not None)
-        if self._counts_answers or (self.doubts_answers and is_counted):
+        is_first = counts.add(cell, is_notable=is_suspect or boolean_of(cell) is not None)
+        if self._counts_answers or (self.doubts_answers and is_first):
             self._answers.setdefault(read_answer(cell), line)
 
     def translate(self, cell: str) -> str:

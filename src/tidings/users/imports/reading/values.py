@@ -135,7 +135,7 @@ class ValueCounts:
     """The first date, which stands for all."""
 
     def add(self, cell: str, *, is_notable: bool = False) -> bool:
-        """Count a cell, and return whether it has a count of its own. A notable one always has."""
+        """Count a cell, and return whether it begins a new count. A notable cell is never among `others`."""
         if len(cell) > MAX_VALUE:
             cell = name_value(cell)
         if self.groups_dates and looks_like_date(cell):
@@ -145,7 +145,7 @@ class ValueCounts:
             self.others += 1
             return False
         self.cells[cell] = self.cells.get(cell, 0) + 1
-        return True
+        return self.cells[cell] == 1
 
     def can_sort_people(self) -> bool:
         """Whether the column has groups of lines: by few values, dates, empty cells or remarks."""
