@@ -99,6 +99,17 @@ async def test_confirmed_addresses(stack: Stack, tmp_path: Path) -> None:
     assert "add --column 'Verified=confirmed'. Otherwise add --column 'Verified=ignore'" in shown
 
 
+async def test_columns_with_the_same_choices(stack: Stack, tmp_path: Path) -> None:
+    """The choices for columns of yes and no are printed once, and one sentence names the other columns."""
+    file = tmp_path / "staff.csv"
+    file.write_text(f"email,is_staff,is_active,Paid,Status\n{uuid4().hex}@example.com,no,yes,no,Moved away\n")
+    words = ("--other-columns", "ignore", "--home", str(stack.home))
+    _, shown = await run_command("users", "import", str(file), *words)
+    assert shown.count("If yes means that the user wants no messages") == 1
+    assert "Make the same choice for 'is_active', 'Paid'" in shown
+    assert "add --value 'Status:Moved away=unsubscribed'" in shown
+
+
 async def test_empty_cells_option(stack: Stack, tmp_path: Path) -> None:
     """The warning about a kept value names the option that clears it."""
     name, file = uuid4().hex, tmp_path / "people.csv"

@@ -187,7 +187,7 @@ async def test_missing_key_is_an_empty_value(users):
         ({"Gold": 60, "yes": 1, "no": 1}, False),
         ({"F": 70, "M": 30}, False),
         ({"NO": 90, "SE": 5, "DK": 5}, False),
-        ({"0": 60, "1": 30, "2": 5, "7": 1, "12": 1}, False),
+        ({"0": 60, "1": 30, "2": 5}, False),
     ],
     ids=lambda value: str(value)[:40],
 )

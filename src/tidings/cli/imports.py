@@ -1,7 +1,7 @@
 """`tidings users import`, and its result for people."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 from time import monotonic
@@ -231,7 +231,22 @@ def _describe_rejection(error: RemoteProblem) -> str:
         return f"--{first.field.removeprefix('$.').replace('_', '-')}: {first.message}"
     if first.code == ImportProblem.UNSUPPORTED_SPREADSHEET:
         return UNSUPPORTED_SPREADSHEET
-    return "\n".join([NOTHING_STORED, *map(_describe_fault, error.problem.errors)])
+    return "\n".join([NOTHING_STORED, *_describe_faults(error.problem.errors)])
+
+
+def _describe_faults(faults: Sequence[FieldFault]) -> Iterator[str]:
+    """A text for each fault. Columns with the same choices get them only once."""
+    groups: dict[object, list[FieldFault]] = {}
+    for place, fault in enumerate(faults):
+        is_choice = fault.code == ImportProblem.DOUBTFUL_COLUMN and {
+            one.parameter for one in fault.remedies
+        } == {"column"}
+        meanings = tuple(one.value.rpartition("=")[2] for one in fault.remedies)
+        groups.setdefault(meanings if is_choice else place, []).append(fault)
+    for first, *others in groups.values():
+        yield _describe_fault(first)
+        if names := [repr(one.remedies[0].value.rpartition("=")[0]) for one in others]:
+            yield f"Make the same choice for {', '.join(names)}"
 
 
 def _describe_fault(fault: FieldFault) -> str:

@@ -29,8 +29,9 @@ _REFUSING_CELL = re.compile(
 _LETTERS = re.compile(r"[^\W\d_]{2}")
 _FIRST_WORD = re.compile(r"([^\W\d_]{2,})[, !]")
 _WORD = re.compile(r"[^\W\d_][^\W\d_A-Z]*")
-_CODES = (re.compile(r"-?[0-9][0-9.,]*"), re.compile(r"[^\W\d_]{1,2}"))
-"""Numbers, and letters such as those of a gender or a country."""
+_NUMBER = re.compile(r"-?[0-9][0-9.,]*")
+_CODE = re.compile(r"[^\W\d_]{1,2}")
+"""Letters such as those of a gender or a country."""
 _MIN_SHARE_OF_ANSWERS = 0.1
 """The share of a column's filled lines that must answer, if some say yes and others no."""
 
@@ -215,11 +216,12 @@ def has_yes_and_no(counts: Mapping[str, int], others: int) -> bool:
     """Whether a column holds answers, by the number of lines with each cell, and with `others`."""
     filled = {cell: count for cell, count in counts.items() if not is_nothing(cell)}
     answers = {cell: answer for cell in filled if (answer := _read_any_answer(cell)) is not None}
-    for code in _CODES:
-        # `0` beside `7` and `12` is a count, and `F` beside `M` does not mean false.
-        codes = set(filter(code.fullmatch, filled))
-        if len(codes & answers.keys()) * 2 <= len(codes):
-            answers = {cell: answer for cell, answer in answers.items() if cell not in codes}
+    numbers = set(filter(_NUMBER.fullmatch, filled))
+    if not numbers <= answers.keys():  # `0` and `1` beside `2` are counts
+        answers = {cell: answer for cell, answer in answers.items() if cell not in numbers}
+    codes = set(filter(_CODE.fullmatch, filled))
+    if len(codes & answers.keys()) * 2 <= len(codes):  # `F` beside `M` does not mean false
+        answers = {cell: answer for cell, answer in answers.items() if cell not in codes}
     needed = _MIN_SHARE_OF_ANSWERS if len(set(answers.values())) > 1 else 0.5
     return sum(map(filled.__getitem__, answers)) > needed * (sum(filled.values()) + others)
 
