@@ -8,6 +8,7 @@ from uuid import UUID, uuid4
 import pytest
 from aiohttp import web
 
+from support.file_server import serving_files
 from support.ports import free_port
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.contracts.codes import Priority, Reason
@@ -82,13 +83,26 @@ async def test_attachments_keep_their_order(attachments: Attachments, shop: str)
     assert await attachments.load(EmailParts()) == ()
 
 
-@pytest.mark.parametrize("status", [301, 304, 400, 401, 403, 404, 410])
+@pytest.mark.parametrize("status", [202, 204, 301, 304, 400, 401, 403, 404, 410])
 async def test_rejected_download_fails_permanently(attachments: Attachments, shop: str, status: int) -> None:
-    """If a server rejects the request or has moved the file, a retry would not help."""
+    """If a server rejects the request or responds without the file, a retry would not help."""
     outcome = await attachments.load(EmailParts(attachments=[kept(KEPT), linked(f"{shop}/{status}/0")]))
     assert isinstance(outcome, Failed)
     assert outcome.reason is Reason.ATTACHMENT_REFUSED
     assert f"linked.png' cannot be sent: its server responded with {status}" in outcome.detail
+
+
+async def test_stored_link_gives_its_file() -> None:
+    """A worker follows the redirects of a stored link, and attaches a web page only as text."""
+    async with serving_files() as files, open_outbound(allow=frozenset({files.host})) as outbound:
+        loader = Attachments(outbound, fetch_kept, {Priority.NORMAL: FileMemory(20 * LIMIT, 50)}, LIMIT)
+        image = linked(files.add_redirect(files.add(b"image").url).url)
+        page = Attachment(filename="a.html", content_type="text/html", url=files.add_page(b"<p>").url)
+        loaded = await loader.load(EmailParts(attachments=[image, page]))
+        refused = await loader.load(EmailParts(attachments=[linked(page.url)]))
+    assert [one.content for one in loaded] == [b"image", b"<p>"]
+    assert isinstance(refused, Failed)
+    assert "a web page" in refused.detail
 
 
 @pytest.mark.parametrize("status", [408, 425, 429, 500, 503, 599])

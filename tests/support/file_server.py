@@ -22,6 +22,7 @@ class ServedFile:
     url: str
     content: bytes
     status: int
+    headers: dict[str, str] = field(default_factory=dict)
     requests: int = 0
     ready: asyncio.Event = field(default_factory=asyncio.Event)
 
@@ -47,12 +48,24 @@ class FileServer:
         self.files[name] = file
         return file
 
+    def add_page(self, content: bytes = b"<!doctype html><title>Sign in</title>") -> ServedFile:
+        """Serve something as HTML under a new link."""
+        page = self.add(content)
+        page.headers["Content-Type"] = "text/html; charset=utf-8"
+        return page
+
+    def add_redirect(self, location: str, *, status: int = 302) -> ServedFile:
+        """A new link that redirects."""
+        link = self.add(b"Moved", status=status)
+        link.headers["Location"] = location
+        return link
+
     async def respond(self, request: web.Request) -> web.Response:
         """Serve one download."""
         file = self.files[request.match_info["name"]]
         file.requests += 1
         await file.ready.wait()
-        return web.Response(status=file.status, body=file.content)
+        return web.Response(status=file.status, body=file.content, headers=file.headers)
 
 
 def attaching(*files: ServedFile) -> dict[str, Any]:

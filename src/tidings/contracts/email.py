@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator, Mapping
 from typing import Annotated, ClassVar, Final, Self
+from urllib.parse import quote
 from uuid import UUID
 
 import msgspec
@@ -33,9 +34,10 @@ ContentId = Annotated[
 FileUrl = Annotated[
     str,
     Meta(
-        pattern=r"^https?://[^\s\x00-\x1f\x7f]+(?!\n)$",
-        max_length=2_000,
-        description="URL from which Tidings downloads the file before it accepts the notification",
+        pattern=r"^https?://[^\s\x00-\x1f\x7f][^\s\x00-\x1f\x7f/]*(/[^\x00-\x1f\x7f]*)?(?!\n)$",
+        max_length=8_000,
+        description="URL from which Tidings downloads the file before it accepts the notification. It may "
+        "redirect up to five times. In a schedule or a broadcast, it can have up to 2,000 characters",
         examples=["https://files.example.com/terms.pdf"],
     ),
 ]
@@ -65,6 +67,7 @@ _NAME_FOR: Final = "`from_name` applies only if the sender has this address or, 
 PAGE_FIELDS: Final = ("html", "mjml", "markdown")
 """The fields of a template's email that can be the source of its HTML."""
 _Finished = Annotated[str, Meta(max_length=MAX_TEXT_CHARS)]
+_SPACES = re.compile(r"\s+")
 _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029]+")
 
 
@@ -236,6 +239,10 @@ class NewAttachment(Incoming, frozen=True, kw_only=True):
     content: Annotated[bytes, Meta(description="The file as base64 (RFC 4648, section 4)")] | None = None
     url: FileUrl | None = None
     content_id: ContentId | None = None
+
+    def __post_init__(self) -> None:
+        if self.url is not None:  # Gateways of 2.0 cannot read a stored request with a space here.
+            structs.force_setattr(self, "url", _SPACES.sub(lambda found: quote(found[0]), self.url.rstrip()))
 
 
 class ShownAddress(Incoming, frozen=True, kw_only=True, omit_defaults=True):

@@ -14,7 +14,7 @@ from tidings.contracts.email import MAX_FILE_BYTES, Attachment, EmailParts
 from tidings.delivery.outcome import Failed, Retry
 from tidings.email.composed_email import LARGE_BYTES, AttachedFile
 from tidings.email.file_memory import Admission, FileMemory, MemoryFull
-from tidings.kit.security.downloads import download_file
+from tidings.kit.security.downloads import DownloadedFile, download_file, refuse_page
 from tidings.kit.security.outbound import Outbound, TooLarge
 
 LONG_WAIT_SECONDS: Final = 1.0
@@ -155,8 +155,10 @@ class Attachments:
         found = await download_file(
             self._outbound, attachment.url, limit_bytes=self._limit_bytes, on_size=on_size
         )
-        if isinstance(found, bytes):
-            return _build_attached_file(attachment, found)
+        if isinstance(found, DownloadedFile):
+            if found.is_page and (refusal := refuse_page(attachment.content_type)):
+                return _build_failure(attachment, refusal.why)
+            return _build_attached_file(attachment, found.content)
         if not found.is_temporary:
             return _build_failure(attachment, found.why)
         if email.waited_seconds > LONG_WAIT_SECONDS:

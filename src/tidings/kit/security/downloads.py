@@ -2,15 +2,45 @@
 
 from dataclasses import dataclass
 from http import HTTPStatus
+from time import monotonic
 from typing import Final
+from urllib.parse import urljoin
 
-from tidings.kit.security.outbound import ForbiddenAddress, OnSize, Outbound, Unreachable
+from tidings.kit.security.outbound import (
+    Fetched,
+    ForbiddenAddress,
+    OnSize,
+    Outbound,
+    Unreachable,
+    exact_url,
+)
 
 DOWNLOAD_SECONDS: Final = 20.0
+MAX_REDIRECTS: Final = 5
 _EXEMPTION: Final = (
     "To allow a server in your own network, add its host:port to TIDINGS_EMAIL_ATTACHMENT_HOSTS"
 )
 _PASSING: Final = frozenset({HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_EARLY, HTTPStatus.TOO_MANY_REQUESTS})
+_REDIRECTS: Final = frozenset(
+    {
+        HTTPStatus.MOVED_PERMANENTLY,
+        HTTPStatus.FOUND,
+        HTTPStatus.SEE_OTHER,
+        HTTPStatus.TEMPORARY_REDIRECT,
+        HTTPStatus.PERMANENT_REDIRECT,
+    }
+)
+_PAGE_TYPES: Final = frozenset({"text/html", "application/xhtml+xml"})
+_TEXT_TYPES: Final = ("text/", "application/xhtml+xml", "application/xml", "application/json")
+_SNIFFED_BYTES: Final = 1024
+
+
+@dataclass(frozen=True, slots=True)
+class DownloadedFile:
+    """The body of a response with the status 200. See `refuse_page` for `is_page`."""
+
+    content: bytes
+    is_page: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,25 +56,79 @@ class FailedDownload:
 
 
 async def download_file(
-    outbound: Outbound, url: str, *, limit_bytes: int, on_size: OnSize
-) -> bytes | FailedDownload:
-    """Download a file within `DOWNLOAD_SECONDS`. The time that `on_size` waits for memory does not count.
+    outbound: Outbound, url: str, *, limit_bytes: int, on_size: OnSize, seconds: float = DOWNLOAD_SECONDS
+) -> DownloadedFile | FailedDownload:
+    """Download a file, with all redirects, within `seconds`. The time that `on_size` waits does not count.
+
+    `outbound` checks the target of each redirect like the first URL. After `https://`, only its listed hosts
+    can use `http://`.
 
     Raises:
         TooLarge: the file has more than `limit_bytes`.
     """
-    try:
-        fetched = await outbound.request(
-            "GET", url, limit_bytes=limit_bytes, seconds=DOWNLOAD_SECONDS, on_size=on_size
-        )
-    except ForbiddenAddress as error:
-        return FailedDownload.of_forbidden(error)
-    except Unreachable as error:
-        return FailedDownload(str(error), is_temporary=True)
-    if HTTPStatus.OK <= fetched.status < HTTPStatus.MULTIPLE_CHOICES:
-        return fetched.body
-    why = f"its server responded with {fetched.status}"
-    if fetched.status < HTTPStatus.BAD_REQUEST:
-        return FailedDownload(f"{why}, and redirects are not followed")
-    is_temporary = fetched.status >= HTTPStatus.INTERNAL_SERVER_ERROR or fetched.status in _PASSING
-    return FailedDownload(why, is_temporary)
+    deadline = monotonic() + seconds
+    needs_https = False
+    for redirects in range(MAX_REDIRECTS + 1):
+        remaining = max(round(deadline - monotonic(), 1), 0)
+        try:
+            fetched = await outbound.request(
+                "GET",
+                url,
+                limit_bytes=limit_bytes,
+                seconds=remaining,
+                on_size=on_size,
+                needs_https=needs_https,
+            )
+        except ForbiddenAddress as error:
+            return _note_redirect(FailedDownload.of_forbidden(error), redirects)
+        except Unreachable as error:
+            return _note_redirect(FailedDownload(str(error), is_temporary=True), redirects)
+        if fetched.status == HTTPStatus.OK:
+            return DownloadedFile(fetched.body, _is_page(fetched))
+        if fetched.status not in _REDIRECTS or not fetched.headers.get("Location"):
+            return _note_redirect(_describe_status(fetched.status), redirects)
+        needs_https = needs_https or exact_url(url).scheme == "https"
+        try:
+            url = _resolve_location(url, fetched.headers["Location"])
+        except ValueError:
+            return FailedDownload("its server redirects to a malformed URL")
+    return FailedDownload(f"its server redirects more than {MAX_REDIRECTS} times")
+
+
+def refuse_page(content_type: str) -> FailedDownload | None:
+    """Why a web page cannot be an attachment of this type; None for text, which a page can be."""
+    if content_type.lower().startswith(_TEXT_TYPES):
+        return None
+    return FailedDownload("its server responded with a web page, such as a sign-in form, instead of the file")
+
+
+def _resolve_location(url: str, location: str) -> str:
+    """The target of a redirect. The user and password of `url` only go to the same scheme, host and port.
+
+    Raises:
+        ValueError: `location` is malformed.
+    """
+    source = exact_url(url)
+    target = exact_url(urljoin(str(source), location))
+    is_same_origin = (target.scheme, target.host, target.port) == (source.scheme, source.host, source.port)
+    if is_same_origin and "@" not in target.raw_authority:
+        target = target.with_user(source.user).with_password(source.password)
+    return str(target)
+
+
+def _is_page(fetched: Fetched) -> bool:
+    # A script that sets no type labels even a real file as HTML, as PHP does.
+    beginning = fetched.body[:_SNIFFED_BYTES]
+    is_binary = b"\0" in beginning or beginning.lstrip().startswith(b"%PDF")
+    return fetched.content_type in _PAGE_TYPES and not is_binary
+
+
+def _describe_status(status: int) -> FailedDownload:
+    why = f"its server responded with {status}"
+    if status < HTTPStatus.BAD_REQUEST:
+        return FailedDownload(f"{why}, and only a response with 200 is a file")
+    return FailedDownload(why, is_temporary=status >= HTTPStatus.INTERNAL_SERVER_ERROR or status in _PASSING)
+
+
+def _note_redirect(failure: FailedDownload, redirects: int) -> FailedDownload:
+    return FailedDownload(f"after a redirect, {failure.why}", failure.is_temporary) if redirects else failure

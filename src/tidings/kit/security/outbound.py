@@ -158,6 +158,8 @@ def checked_url(url: str, allow: frozenset[str] = frozenset()) -> URL:
         host_and_port = _host_and_port(parsed)
     except ValueError as error:
         raise ForbiddenAddress("The URL is malformed") from error
+    if ":" in (parsed.user or ""):  # RFC 7617, section 2
+        raise ForbiddenAddress("The user name in a URL cannot contain a colon")
     if parsed.scheme not in {"http", "https"} or not parsed.raw_host:
         raise ForbiddenAddress("Only http:// and https:// URLs with a host can be asked")
     if host_and_port not in allow and _ends_in_number(parsed.raw_host) and not is_public(parsed.raw_host):

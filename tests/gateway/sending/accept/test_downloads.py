@@ -52,7 +52,7 @@ async def test_file_outlives_its_link(*, gateway, trying, admin, files, new_body
 @pytest.mark.parametrize(
     ("status", "expected"),
     [
-        *((one, (422, "attachment_refused")) for one in (302, 403, 404)),
+        *((one, (422, "attachment_refused")) for one in (202, 204, 206, 302, 304, 403, 404)),
         *((one, (503, "attachment_unavailable")) for one in (429, 500, 503)),
     ],
 )
@@ -73,12 +73,93 @@ async def test_missing_file(*, gateway, world, files, new_body, status, expected
     await send(gateway, body)
 
 
-@pytest.mark.parametrize("status", [200, 204])
-async def test_empty_file(gateway, files, new_body, status):
+async def test_empty_file(gateway, files, new_body):
     """A response without content is not the file that the caller meant."""
-    response = await gateway.post(PATH, json=new_body(email=attaching(files.add(b"", status=status))))
+    response = await gateway.post(PATH, json=new_body(email=attaching(files.add(b""))))
     assert (response.status_code, response.json()["code"]) == (422, "attachment_refused")
     assert "empty file" in response.text
+
+
+@pytest.mark.parametrize("form", ["single", "batch"])
+async def test_file_behind_a_redirect(gateway, admin, files, new_body, form):
+    """The notification has the file to which its link leads."""
+    body = new_body(email=attaching(files.add_redirect(files.add(b"%PDF invoice").url)))
+    response = await (
+        send(gateway, body) if form == "single" else send(gateway, {"notifications": [body]}, BATCH)
+    )
+    assert await stored_files(admin, response.get("items", [response])[0]["id"]) == [b"%PDF invoice"]
+
+
+async def test_redirect_to_a_private_server(gateway, files, new_body):
+    """A listed server cannot pass the request on to one that is not listed."""
+    async with answering(http(200, "private")) as inside:
+        link = files.add_redirect(f"{inside.url}/{SIGNATURE}")
+        response = await gateway.post(PATH, json=new_body(email=attaching(link)))
+    assert (response.status_code, response.json()["code"], inside.requests) == (422, "attachment_refused", [])
+    assert "after a redirect" in response.text
+    assert SIGNATURE not in response.text
+
+
+@pytest.mark.parametrize(
+    ("names", "is_accepted"),
+    [
+        ({"filename": "invoice.pdf"}, False),
+        ({"filename": "invoice.xlsx"}, False),
+        ({"filename": "logo.svg"}, False),
+        ({"filename": "invoice"}, False),
+        ({"filename": "report.html", "content_type": "application/pdf"}, False),
+        ({"filename": "report.html"}, True),
+        ({"filename": "report.txt"}, True),
+        ({"filename": "report.json"}, True),
+        ({"filename": "report", "content_type": "Text/HTML; charset=utf-8"}, True),
+    ],
+)
+async def test_web_page_is_only_attached_as_text(gateway, files, new_body, names, is_accepted):
+    """Each attachment is judged by its own type, even if another one shares its download."""
+    link = files.add_redirect(files.add_page().url)
+    attachments = [{"filename": "page.html", "url": link.url}, names | {"url": link.url}]
+    response = await gateway.post(PATH, json=new_body(email={"attachments": attachments}))
+    assert response.status_code == (202 if is_accepted else 422), response.text
+    if not is_accepted:
+        assert [one["field"] for one in response.json()["errors"]] == ["$.email.attachments[1].url"]
+        assert "a web page" in response.json()["detail"]
+
+
+@pytest.mark.parametrize("content", [b"%PDF-1.7", b"\n%PDF-1.4", b"PK\3\4\x14\0", b"\x89PNG\r\n\x1a\n\0"])
+async def test_file_that_is_labelled_as_html(gateway, admin, files, new_body, content):
+    """A real file is attached although its server calls everything HTML."""
+    accepted = await send(gateway, new_body(email=attaching(files.add_page(content))))
+    assert await stored_files(admin, accepted["id"]) == [content]
+
+
+@pytest.mark.parametrize(
+    ("written", "requested"),
+    [
+        ("/My invoice.pdf?as=a b%2F+c ", "/My%20invoice.pdf?as=a%20b%2F+c"),
+        ("/9.41\u202fAM.png", "/9.41%E2%80%AFAM.png"),
+        ("/a?token=" + "x" * 7_900, "/a?token=" + "x" * 7_900),
+    ],
+    ids=["spaces", "narrow space", "long"],
+)
+async def test_url_with_spaces_or_a_long_signature(open_gateway, new_body, written, requested):
+    """The server gets the URL as a browser would send it."""
+    async with (
+        answering(http(200, "%PDF")) as shop,
+        open_gateway(attachment_hosts=[shop.url.removeprefix("http://")]) as gateway,
+    ):
+        await send(
+            gateway, new_body(email={"attachments": [{"filename": "a.pdf", "url": shop.url + written}]})
+        )
+    assert [one.split()[1].decode() for one in shop.requests] == [requested]
+
+
+@pytest.mark.parametrize("end", [" x/a", "/a\n", "/a\r\nHost: x", "/" + "x" * 8_000], ids=range(4))
+async def test_malformed_url(gateway, files, new_body, end):
+    """A URL with a line break, a space in its host or too many characters is refused, and not repeated."""
+    attachment = {"filename": "a.pdf", "url": f"http://user:{SIGNATURE}@{files.host}{end}"}
+    response = await gateway.post(PATH, json=new_body(email={"attachments": [attachment]}))
+    assert (response.status_code, response.json()["code"]) == (422, "invalid_request")
+    assert SIGNATURE not in response.text
 
 
 async def test_permanent_error_comes_first(gateway, files, new_body):

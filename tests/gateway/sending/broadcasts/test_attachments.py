@@ -27,6 +27,25 @@ async def test_missing_file_refuses_the_broadcast(caster, audience, files):
     assert response.json()["errors"][0]["field"] == "$.notification.email.attachments[0].url"
 
 
+async def test_file_behind_a_redirect(caster, audience, admin, files):
+    """Recipients get the file to which the link leads, even if that URL is long."""
+    await audience.fill(*people(1))
+    link = files.add_redirect(files.add(b"terms").url + "x" * 3_000)
+    broadcast_id = await caster.send(audience, notification={"email": attaching(link)})
+    (created,) = await caster.created(broadcast_id, 1)
+    assert await stored_files(admin, created["id"]) == [b"terms"]
+
+
+async def test_web_page_or_long_link_refuses_the_broadcast(caster, audience, files):
+    """The error names the field and the cause."""
+    long = files.add()
+    long.url += "x" * 2_000
+    for cause, link in {"a web page": files.add_page(), "2,000 characters": long}.items():
+        response = await caster.post(audience, notification={"email": attaching(link)})
+        assert response.json()["errors"][0]["field"] == "$.notification.email.attachments[0].url"
+        assert cause in response.json()["detail"]
+
+
 async def test_edit_downloads_only_changed_attachments(caster, audience, admin, files):
     """A correction of the text needs no link that still works."""
     first, second = files.add(b"first"), files.add(b"second")

@@ -72,3 +72,29 @@ async def test_private_address_is_refused_at_once(gateway, new_schedule):
         email = {"attachments": [{"filename": "a.pdf", "url": inside.url}]}
         response = await gateway.post("/v1/schedules", json=new_schedule(notification={"email": email}))
     assert response.json()["errors"][0]["field"] == "$.notification.email.attachments[0].url"
+
+
+async def test_occurrence_follows_redirects_but_not_to_a_page(*, gateway, admin, add, overdue, read, files):
+    """Once the link leads to a sign-in page, the occurrence is skipped with that reason."""
+    link = files.add_redirect(files.add(b"report").url)
+    schedule = await add(notification={"email": attaching(link)})
+    for _ in range(2):
+        await overdue(schedule["id"], hours=1)
+        await gateway.run(WITH_FILES)
+        link.headers["Location"] = files.add_page().url
+    made = await made_by(gateway, schedule["id"])
+    assert [await stored_files(admin, one["id"]) for one in made] == [[b"report"]]
+    assert "a web page" in (await read(schedule["id"]))["last_problem"]["detail"]
+
+
+async def test_stored_link_has_no_spaces_and_a_lower_limit(gateway, admin, add, new_schedule, files):
+    """Spaces are stored encoded, and count so towards the 2,000 characters."""
+    url = files.add().url
+    schedule = await add(notification={"email": {"attachments": [{"filename": "a", "url": f"{url}&a b"}]}})
+    query = "select notification #>> '{email,attachments,0,url}' from schedules where id = $1"
+    assert await admin.fetchval(query, schedule["id"]) == f"{url}&a%20b"
+
+    email = {"attachments": [{"filename": "a", "url": url + " x" * 500}]}
+    response = await gateway.post("/v1/schedules", json=new_schedule(notification={"email": email}))
+    assert response.json()["errors"][0]["field"] == "$.notification.email.attachments[0].url"
+    assert "2,000 characters" in response.json()["detail"]

@@ -16,7 +16,7 @@ from uuid import UUID
 
 from msgspec.structs import replace
 
-from tidings.contracts.email import MAX_FILE_BYTES, Attachment, EmailParts
+from tidings.contracts.email import MAX_FILE_BYTES, Attachment, EmailOptions, EmailParts
 from tidings.contracts.notifications import NewNotification
 from tidings.gateway.notifications.storage.attachments import AttachmentFile, AttachmentStore
 from tidings.gateway.sending.accept.email_options import ANY_BYTES
@@ -24,7 +24,7 @@ from tidings.kit.concurrency.background import TaskSet, stop_supervised
 from tidings.kit.concurrency.fair_queuing import FairSemaphore, current_traffic_class
 from tidings.kit.errors import ContentTooLarge, FieldFault, ProblemError, Unavailable, invalid_field
 from tidings.kit.ids import new_id
-from tidings.kit.security.downloads import DOWNLOAD_SECONDS, FailedDownload, download_file
+from tidings.kit.security.downloads import DOWNLOAD_SECONDS, FailedDownload, download_file, refuse_page
 from tidings.kit.security.outbound import ForbiddenAddress, Outbound, TooLarge, checked_url, open_outbound
 from tidings.kit.telemetry.failures import CallKind
 
@@ -35,6 +35,8 @@ MAX_DOWNLOADS_OF_REQUEST: Final = 50
 MAX_LARGE_MEBIBYTES: Final = 20
 """The memory for downloads of more than `LARGE_BYTES`, for each priority. Storing a file needs it thrice."""
 LARGE_BYTES: Final = 256 * 1024
+MAX_STORED_URL_CHARS: Final = 2_000
+"""The limit in schedules and broadcasts, which store their request. Gateways of 2.0 can read no more."""
 RETRY_SECONDS: Final = 5
 
 _DOWNLOADS = CallKind(
@@ -56,6 +58,7 @@ class AttachmentUnavailable(Unavailable):
 class _StoredFile(NamedTuple):
     id: UUID
     size: int
+    is_page: bool
 
 
 _Outcome = _StoredFile | FailedDownload | TooLarge | Unavailable
@@ -88,6 +91,21 @@ class _Slots:
 def has_links(request: NewNotification) -> bool:
     """Whether a request has an attachment with a `url`."""
     return request.email is not None and any(one.url is not None for one in request.email.attachments)
+
+
+def check_stored_links(options: EmailOptions | None) -> None:
+    """Refuse the links that are too long for a schedule or a broadcast.
+
+    Raises:
+        Unprocessable: one has more than `MAX_STORED_URL_CHARS`.
+    """
+    for index, one in enumerate(options.attachments if options else ()):
+        if len(one.url or "") > MAX_STORED_URL_CHARS:
+            message = (
+                f"In a schedule or a broadcast, a `url` can have up to {MAX_STORED_URL_CHARS:,} characters. "
+                "Give a shorter one, which may redirect to this one"
+            )
+            raise invalid_field(f"$.email.attachments[{index}].url", message)
 
 
 class Downloader:
@@ -167,18 +185,18 @@ class Downloader:
                 async with asyncio.timeout_at(downloads.deadline):
                     await held.enter_async_context(downloads.slots)
                     await held.enter_async_context(slots.any_size)
-                    content = await download_file(
+                    found = await download_file(
                         self._outbound, url, limit_bytes=MAX_FILE_BYTES, on_size=wait_for_memory
                     )
-                if isinstance(content, FailedDownload):
-                    return content
+                if isinstance(found, FailedDownload):
+                    return found
                 _DOWNLOADS.succeeded()
-                if not content:
+                if not found.content:
                     return FailedDownload("its server responded with an empty file")
                 # Several attachments can share the file, so only their messages have its names.
-                file = AttachmentFile(new_id(), "", ANY_BYTES, None, content)
+                file = AttachmentFile(new_id(), "", ANY_BYTES, None, found.content)
                 await self._store.add_unused(file)
-                return _StoredFile(file.id, len(content))
+                return _StoredFile(file.id, len(found.content), found.is_page)
         except TimeoutError:
             why = f"the downloads of the request took more than {DOWNLOAD_SECONDS:g} s"
             return FailedDownload(why, is_temporary=True)
@@ -207,6 +225,8 @@ def _with_stored_files(
         match outcome:
             case None:
                 taken.append(one)
+            case _StoredFile(is_page=True) if refusal := refuse_page(one.content_type):
+                errors.append(_download_error(index, one, refusal))
             case _StoredFile():
                 taken.append(replace(one, url=None, id=outcome.id, size=outcome.size))
             case FailedDownload():

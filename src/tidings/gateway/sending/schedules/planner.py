@@ -14,6 +14,7 @@ from tidings.contracts.texts import content_without_text, may_read_text, variabl
 from tidings.contracts.time_zones import missing_time_zone_error
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.resolved import ResolvedRequest
+from tidings.gateway.sending.accept.downloads import check_stored_links
 from tidings.gateway.sending.accept.fingerprints import encode_storable
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.stored_messages import revalidate_message
@@ -61,6 +62,7 @@ class SchedulePlanner:
         notification = new.notification
         try:
             request = as_request(notification)
+            check_stored_links(request.email)
             encode_storable(request)
             resolved = await self._resolve_request(request, caller)
         except Unprocessable as error:
