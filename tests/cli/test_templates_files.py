@@ -103,6 +103,32 @@ def test_byte_order_mark_is_ignored(tmp_path: Path, encoding: str) -> None:
     assert (email.subject, email.html, email.text) == ("Grüße", "<p>{% include 'foot' %}", "Grüße")
 
 
+@pytest.mark.parametrize(
+    ("word", "meant"),
+    [("True", True), ("TRUE", True), ("yes", True), ("False", False), ("no", False), ("maybe", "maybe")],
+)
+def test_flags_of_a_schema_take_other_spellings(word: str, meant: object) -> None:
+    """`writeOnly: True` is a boolean at any depth. Where a text fits, the same word stays text."""
+    about = """
+category: security
+schema:
+  additionalProperties: WORD
+  properties:
+    default: {allOf: [{writeOnly: WORD}]}
+    answer: {title: WORD, enum: [WORD, {writeOnly: WORD}]}
+sample: {writeOnly: WORD}
+""".replace("WORD", word)
+    content = content_of({"template.yaml": about, "push.en.yaml": f"title: {word}"})
+    assert content.schema == {
+        "additionalProperties": meant,
+        "properties": {
+            "default": {"allOf": [{"writeOnly": meant}]},
+            "answer": {"title": word, "enum": [word, {"writeOnly": word}]},
+        },
+    }
+    assert (content.sample, content.content["en"].push.title) == ({"writeOnly": word}, word)
+
+
 ABOUT = "category: general\n"
 FAULTY: list[tuple[Mapping[str, str], str]] = [
     ({}, "template.yaml: is missing"),

@@ -9,7 +9,7 @@ import msgspec
 from tidings.cli.templates.files import front_matter
 from tidings.cli.templates.files.faults import FileFault, InvalidFiles, convert, parse
 from tidings.cli.templates.files.names import ABOUT, FORMS, forms_of, locale_of, short_channel, short_file
-from tidings.cli.templates.files.yaml_text import dump, line_of
+from tidings.cli.templates.files.yaml_text import dump, line_of, read_schema_flags
 from tidings.contracts.base import Incoming, Locale, Slug, default_of
 from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.contents import SHORT, SOURCE, LocalContent
@@ -29,6 +29,9 @@ class _About(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     expires_after: ExpiresAfter | None = None
     schema: dict[str, Any] | None = None
     sample: dict[str, Any] = {}
+
+    def __post_init__(self) -> None:
+        msgspec.structs.force_setattr(self, "schema", read_schema_flags(self.schema))
 
 
 def files_of(content: TemplateContent) -> dict[str, str]:

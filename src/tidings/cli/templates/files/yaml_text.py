@@ -17,6 +17,12 @@ _SCALARS = {
     "int": (r"-?(?:0|[1-9][0-9]*)", list("-0123456789")),
     "float": (r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?", list("-0123456789")),
 }
+_SCHEMA_FLAGS = frozenset(
+    {"writeOnly", "readOnly", "deprecated", "uniqueItems", "additionalProperties", "unevaluatedProperties"}
+)
+"""The keywords of JSON Schema that take a boolean, and never a text."""
+_SCHEMA_DATA = frozenset({"const", "default", "enum", "examples"})
+_SCHEMA_NAMES = frozenset({"properties", "patternProperties", "dependentSchemas", "$defs"})
 
 
 class MalformedYaml(ValueError):
@@ -53,6 +59,23 @@ def load(text: str) -> Any:  # noqa: ANN401 - YAML holds anything
         raise MalformedYaml(str(error), 1) from error
     except RecursionError as error:
         raise MalformedYaml("it is nested too deeply", 1) from error
+
+
+def read_schema_flags(schema: Any) -> Any:  # noqa: ANN401 - YAML holds anything
+    """A JSON Schema in which words such as `True` and `yes` are booleans where no text fits."""
+    if isinstance(schema, list):
+        return [read_schema_flags(one) for one in schema]
+    if not isinstance(schema, dict):
+        return schema
+    read: dict[str, Any] = {}
+    for keyword, value in schema.items():
+        if keyword in _SCHEMA_FLAGS and isinstance(value, str):
+            read[keyword] = _Loader.bool_values.get(value.lower(), value)
+        elif keyword in _SCHEMA_NAMES and isinstance(value, dict):
+            read[keyword] = {name: read_schema_flags(one) for name, one in value.items()}
+        else:
+            read[keyword] = value if keyword in _SCHEMA_DATA else read_schema_flags(value)
+    return read
 
 
 def dump(value: object) -> str:
