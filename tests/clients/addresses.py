@@ -26,6 +26,7 @@ async def only_a_confirmation_merges_the_guest(client: AsyncTidings) -> None:
     guest = await client.subscribe(news, address)
     account = await client.put_user(ada, email=address)
     assert (account.confirmed, account.merged_ids) == ({"email": False}, [])
+    assert (await client.identify(ada, email=address, confirmed=None)).confirmed == {"email": False}
     assert (await client.subscribe(news, f"Ada <{address.upper()}>")).user_id == guest.user_id != account.id
     account = await client.identify(ada, email=address, confirmed=True)
     assert account.merged_ids == [guest.user_id]

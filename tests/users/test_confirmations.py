@@ -469,14 +469,29 @@ async def test_names_of_operations_are_valid_ids(users, name):
     assert (await users.delete(f"/users/{name}")).status_code == 204
 
 
-async def test_confirmed_and_merge_cannot_be_null(users, name, email):
-    """Null is rejected for both fields, instead of counting as a field that is left out."""
-    await identify(users, name)
-    changed = await users.patch(f"/users/{name}", json={"confirmed": None})
-    created = await users.post("/users", json={"email": email, "merge": None})
-    for field, response in {"$.confirmed": changed, "$.merge": created}.items():
-        assert (response.status_code, response.json()["code"]) == (422, "invalid_request")
-        assert [error["field"] for error in response.json()["errors"]] == [field]
+@EVERY_WAY
+async def test_null_confirms_nothing(users, name, email, store):
+    """Null in `confirmed` and `merge` counts as left out, so a new address is unconfirmed."""
+    await store(users, name, email=email, confirmed=None, merge=None)
+    assert (await person(users, name))["confirmed"] == {"email": False}
+
+
+@EVERY_CHANGE
+async def test_null_takes_no_confirmation_back(users, name, email, store):
+    """Unlike false, null leaves an address confirmed."""
+    await identify(users, name, email=email, confirmed=True)
+    await store(users, name, email=email, confirmed=None)
+    assert (await person(users, name))["confirmed"] == {"email": True}
+
+
+async def test_null_gets_the_warning_about_an_unconfirmed_change(users, name, email):
+    """Null is not a decision, so the caller is warned as without the field."""
+    warnings = []
+    for number, fields in enumerate(({}, {"confirmed": None})):
+        await identify(users, name, email=email, confirmed=True)
+        body = {"external_id": name, "email": f"{number}{email}", **fields}
+        warnings.append((await users.post("/users/identify", json=body)).headers["Tidings-Warning"])
+    assert warnings[0] == warnings[1]
 
 
 async def confirm_all(users, path="/users/confirm"):

@@ -26,8 +26,8 @@ class Recipient(TypedDict, total=False):
     locale: str
     time_zone: str
     attributes: Mapping[str, Any]
-    confirmed: bool
-    merge: bool
+    confirmed: bool | None
+    merge: bool | None
 
 
 class AllFollowers(TypedDict):
@@ -56,8 +56,8 @@ class UserDetails(TypedDict, total=False):
     locale: str
     time_zone: str
     attributes: Mapping[str, Any]
-    confirmed: bool
-    merge: bool
+    confirmed: bool | None
+    merge: bool | None
 
 
 class UserChanges(TypedDict, total=False):
@@ -73,8 +73,8 @@ class UserChanges(TypedDict, total=False):
     locale: str | None
     time_zone: str | None
     attributes: Mapping[str, Any]
-    confirmed: bool
-    merge: bool
+    confirmed: bool | None
+    merge: bool | None
 
 
 class Attachment(TypedDict, total=False):
