@@ -181,6 +181,12 @@ def test_defaults_are_recorded(fake: FakeTidings) -> None:
     assert with_fallback["fallback"] == {"channel": "email", "unless": "reached"}
 
 
+def test_template_with_a_category(fake: FakeTidings) -> None:
+    """A template may have its category beside it, which does not make it confidential."""
+    tidings.send("ada@example.com", "reset", category="security")
+    assert (fake.sent[0]["category"], "confidential" in fake.sent[0]) == ("security", False)
+
+
 def test_both_ways_to_ask_for_followers_are_one_request(fake: FakeTidings) -> None:
     """With one `request_id`, the second is a repeat of the first."""
     tidings.send_to_followers("issue:17", "comment", request_id="a")

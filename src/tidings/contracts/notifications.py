@@ -128,7 +128,8 @@ ContentCategory = Annotated[
     Meta(
         description="Category of the `content`, which requires it. Users always get `security` (password"
         " resets, sign-in codes) and `transactional` (receipts). They can turn off `general` (comments,"
-        " reminders) and `marketing`. You can also name a category of your own",
+        " reminders) and `marketing`. You can also name a category of your own. With a template, leave it"
+        " out or name the template's category",
         examples=["transactional"],
     ),
 ]
@@ -188,7 +189,7 @@ ORDERED_FIELDS: Final = (
 MAX_OF_SUBJECT: Final = 300
 """The maximum number of characters of a subject in lists."""
 CONTENT_OPTIONS: Final = ("category", "confidential")
-"""The fields that only apply to `content`, and not to a template."""
+"""The fields that a template decides itself."""
 
 
 class AllFollowers(Recipient, frozen=True, kw_only=True):
@@ -245,6 +246,10 @@ class NotificationFields(Incoming, frozen=True, kw_only=True):
     category: ContentCategory | None = None
     topic: Topic | None = None
 
+    def without_template_category(self) -> Self:
+        """The fields as they are stored for later, when their template may have another category."""
+        return self if self.template_id is None else structs.replace(self, category=None)
+
 
 class AddressedFields(NotificationFields, frozen=True, kw_only=True):
     """The fields of a notification that names its recipient. Schedules have these, and `to`."""
@@ -257,6 +262,8 @@ class AddressedFields(NotificationFields, frozen=True, kw_only=True):
     @property
     def is_confidential(self) -> bool:
         """Whether only the recipient may read its `content`."""
+        if self.content is None:
+            return False
         return self.category == SECURITY.id if self.confidential is None else self.confidential
 
 

@@ -451,6 +451,16 @@ async def test_content_without_a_category(table):
     await table.holds(check)
 
 
+async def test_a_template_with_its_own_category(table):
+    """The category changes nothing."""
+
+    async def check(visit):
+        await visit.send(to=visit.ada, template="greeting", category="transactional")
+        assert await visit.arrived() == {"ada": ["Hello you"]}
+
+    await table.holds(check)
+
+
 async def test_a_misspelt_category(table):
     """It is refused with its name, because it would skip the opt-outs of the real one."""
 

@@ -182,7 +182,7 @@ class _CommonOptions(TypedDict, total=False):
 
 
 class Options(_CommonOptions, total=False):
-    """All options except the recipient, the template and its variables. A template has its own category."""
+    """All options except the recipient, the template and its variables. `category` must be the template's."""
 
     category: str
 

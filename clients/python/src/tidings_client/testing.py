@@ -23,7 +23,7 @@ from tidings_client.fake_replacements import FakeReplacements
 from tidings_client.fake_templates import FakeTemplates
 from tidings_client.fake_users import FakeUsers
 from tidings_client.known_fields import explain_unknown_field, unknown_fields
-from tidings_client.options import PROTECTIONS, Channel, Fallback, Priority, UserChanges, with_defaults
+from tidings_client.options import Channel, Fallback, Priority, UserChanges, with_defaults
 from tidings_client.sync import Tidings
 
 _NOWHERE = Target("", "")
@@ -409,8 +409,8 @@ def _faults_of_content(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
     if ("template_id" in request) == ("content" in request):
         yield "$.template_id", "Give either `template_id` or `content`"
     if "content" not in request:
-        for name in filter(request.get, PROTECTIONS):
-            yield f"$.{name}", f"The template decides this. Remove `{name}`, which is only for `content`"
+        if request.get("confidential"):
+            yield "$.confidential", "Remove `confidential`, which is only for `content`"
         return
     if request.get("variables"):
         yield "$.variables", "Variables only work with a template"
@@ -454,7 +454,8 @@ def _normalise_request(request: dict[str, Any]) -> dict[str, Any]:
 
 def _complete_request(request: dict[str, Any]) -> dict[str, Any]:
     """A request with the defaults that decide who can read it, and whether its fallback is sent."""
-    whole = {"confidential": True, **request} if request.get("category") == "security" else dict(request)
+    is_secret = "content" in request and request.get("category") == "security"
+    whole = {"confidential": True, **request} if is_secret else dict(request)
     if request.get("fallback"):
         whole["fallback"] = {"unless": "reached", **request["fallback"]}
     return whole

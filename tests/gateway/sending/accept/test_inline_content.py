@@ -61,7 +61,10 @@ async def test_address_and_content_are_enough(gateway: httpx.AsyncClient, new_in
         ),
         ({"content": None}, "$.template_id"),
         ({"variables": {"name": "Ada"}}, "$.variables"),
-        ({"content": None, "template_id": "welcome", "category": "news"}, "$.category"),
+        (
+            {"content": None, "template_id": "welcome", "variables": {"name": "Ada"}, "category": "news"},
+            "$.category",
+        ),
         ({"content": {}}, "$.content.email"),
         ({"content": {"push": {"title": "Hello"}}}, "$.content.email"),
         ({"also": ["push"]}, "$.content.push"),

@@ -106,9 +106,26 @@ class ContentChecks:
                 fresh=fresh,
                 needs_expiry=request.expires_at is None,
             )
+            if request.category is not None:
+                await self._check_own_category(request.category, request.template_id, template)
         if caller.senders or (email.parts and email.parts.sender):
             await self._senders.check(email.parts, template.category, caller.senders)
         return CheckedContent(channels, email, template, by_template)
+
+    async def _check_own_category(self, named: str, template_id: str, template: CheckedTemplate) -> None:
+        """Refuse any category but that of the template. No worker checks this, so it never passes unchecked.
+
+        Raises:
+            Unprocessable: the template has another category.
+            Unavailable: the template service is not responding, and the template is not cached.
+        """
+        own = template.category or (await self._templates.require_newest(template_id)).category
+        if named != own:
+            message = (
+                f"The template {template_id} is in the category `{own}`, and a request cannot change that. "
+                f"Remove `category`, or use a template in `{named}`"
+            )
+            raise invalid_field("$.category", message)
 
 
 def no_channel_error() -> Unprocessable:
@@ -155,9 +172,6 @@ def _check_fields(request: NewNotification, channels: dict[Channel, str]) -> Non
     if request.content is None:
         if request.template_id is None:
             raise invalid_field("$.template_id", "Give a `template_id`, or your own text as `content`")
-        if request.category is not None:
-            message = "The template decides the category. Remove `category`, which is only for `content`"
-            raise invalid_field("$.category", message)
         if request.confidential:
             message = (
                 "Remove `confidential`, which is only for `content`. In a template, mark secret "

@@ -59,9 +59,8 @@ class SchedulePlanner:
             raise invalid_field("$.rrule", str(error), code="invalid_rule") from error
         _check_start_within_a_year(new)
         _reject_inline_attachments(new)
-        notification = new.notification
         try:
-            request = as_request(notification)
+            request = as_request(new.notification)
             check_stored_links(request.email)
             encode_storable(request)
             resolved = await self._resolve_request(request, caller)
@@ -71,6 +70,7 @@ class SchedulePlanner:
         user_id = resolved.first.user_id
         # A default channel is stored, so the schedule keeps it.
         channel = None if resolved.first.template_channels else resolved.first.channel
+        notification = new.notification.without_template_category()
         new = replace(new, notification=replace(notification, user_id=user_id, to=None, channel=channel))
         zone = await self._resolve_time_zone(new.time_zone, user_id)
         if is_assumed(zone):
