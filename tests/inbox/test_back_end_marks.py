@@ -28,7 +28,7 @@ async def wait_for_unread(client, inbox, count, **query):
 
 
 async def test_marks_stay_in_their_topic_and_inbox(inboxes, world, user_id, person):
-    """A topic marks only itself and a prefix all below it, narrowed by `ids` and `category`, for one user."""
+    """A topic marks only itself and a prefix all that it covers, by `ids` and `category`, for one user."""
     other = await world.add_user()
     await inboxes.deliver(other, "Other", topic="acme/1")
     topics = ("acme/1", "acme/17", "acme/2", "acme", "acme-2/1", None)
@@ -36,8 +36,8 @@ async def test_marks_stay_in_their_topic_and_inbox(inboxes, world, user_id, pers
     await inboxes.deliver(user_id, "Offer", topic="acme/2", category="offers")
     async with inboxes.as_service("notifications:read", "notifications:write") as back_end:
         for topic, narrowed, left in (
-            ("acme/1", {}, ["Offer", "acme/17", "acme/2"]),
-            ("acme/", {"category": "offers,news"}, ["acme/17", "acme/2"]),
+            ("acme/1", {}, ["Offer", "acme", "acme/17", "acme/2"]),
+            ("acme/", {"category": "offers,news"}, ["acme", "acme/17", "acme/2"]),
             ("acme/", {"ids": ids[2:]}, ["acme/17"]),
             ("acme/", {}, []),
         ):
@@ -47,7 +47,7 @@ async def test_marks_stay_in_their_topic_and_inbox(inboxes, world, user_id, pers
             assert marked.json()["counts"]["unread"] == len([one for one in left if topic == "acme/"])
             assert await unread(person, "/inbox", topic="acme/") == left
         assert await unread(back_end, f"/users/{other}/inbox") == ["Other"]
-    assert await unread(person, "/inbox") == ["None", "acme", "acme-2/1"]
+    assert await unread(person, "/inbox") == ["None", "acme-2/1"]
 
 
 async def test_invalid_marks_change_nothing(inboxes, user_id, person):

@@ -29,16 +29,20 @@ async def listed(client, path="/inbox", **query):
 
 
 async def test_filter_by_topic(inboxes, user_id, person, newest):
-    """A topic selects only itself, and a prefix all below it, in lists and in counts."""
-    assert await listed(person, **WORKSPACE) == (["Offer", "Issue"], 2)
+    """A topic selects only itself, and a prefix also all below it, in lists and in counts."""
+    assert await listed(person, **WORKSPACE) == (["Workspace", "Offer", "Issue"], 3)
+    assert await listed(person, topic="workspace:4") == (["Workspace"], 1)
     assert await listed(person, topic="workspace:4/issue:1") == (["Issue"], 1)
     assert await listed(person, topic="workspace:_/") == ([], 0)
-    assert await listed(person, **WORKSPACE, category="offers") == (["Offer"], 2)
+    assert await listed(person, **WORKSPACE, category="offers") == (["Offer"], 3)
     counts = (await person.get("/inbox/counts", params={**WORKSPACE, "category": "orders"})).json()
-    assert (counts["unread"], counts["newest"] != newest) == (1, True)
+    assert (counts["unread"], counts["newest"]) == (2, newest)
     async with inboxes.as_service("notifications:read") as back_end:
-        assert await listed(back_end, f"/users/{user_id}/inbox", **WORKSPACE) == (["Offer", "Issue"], 2)
-        assert (await back_end.get(f"/users/{user_id}/inbox/counts", params=WORKSPACE)).json()["unread"] == 2
+        assert await listed(back_end, f"/users/{user_id}/inbox", **WORKSPACE) == (
+            ["Workspace", "Offer", "Issue"],
+            3,
+        )
+        assert (await back_end.get(f"/users/{user_id}/inbox/counts", params=WORKSPACE)).json()["unread"] == 3
     assert (await person.get("/inbox", params={"topic": "x" * 201})).is_client_error
 
 
@@ -46,10 +50,10 @@ async def test_marks_stay_in_their_topic(person, newest):
     """Marking all as read leaves other workspaces alone, and each response counts only this one."""
     marked = await person.post("/inbox/mark", params=WORKSPACE, json={"read": True, "up_to": newest})
     assert marked.json()["counts"]["unread"] == 0
-    assert await listed(person, status="unread") == (["Workspace", "No topic", "Elsewhere"], 3)
+    assert await listed(person, status="unread") == (["No topic", "Elsewhere"], 2)
     item = marked.json()["counts"]["newest"]
     changed = (await person.patch(f"/inbox/{item}", params=WORKSPACE, json={"read": False})).json()
-    assert (changed["item"]["topic"], changed["counts"]["unread"]) == ("workspace:4/issue:17", 1)
+    assert (changed["item"]["topic"], changed["counts"]["unread"]) == ("workspace:4", 1)
 
 
 async def test_messages_after_a_revision(inboxes, user_id, person):

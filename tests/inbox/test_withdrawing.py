@@ -223,6 +223,15 @@ async def test_request_id_of_a_test_key(wiki):
         assert (await wiki.withdraw(key, request_id="a"))["cancelled"] == 1
 
 
+async def test_prefix_withdraws_its_own_topic(wiki):
+    """The message about a workspace itself goes with those below it. Similar names stay."""
+    for topic in ("acme", "acme/1", "acme-2", "acme2"):
+        await wiki.send(topic, topic)
+    await wiki.until_none()
+    assert (await wiki.withdraw(topic="acme/"))["withdrawn"] == 2
+    assert await wiki.titles() == ["acme-2", "acme2"]
+
+
 async def test_only_matching_messages(wiki):
     """Other users, workspaces and sandboxes keep their messages. So does everyone without the option."""
     await wiki.send("a", "acme/1")

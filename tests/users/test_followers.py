@@ -71,17 +71,17 @@ async def test_slashes_in_a_path(users: httpx.AsyncClient, add_user: AddUser, na
 
 
 async def test_prefixes(users: httpx.AsyncClient, add_user: AddUser) -> None:
-    """A prefix covers the topics below it, a topic only itself, and both only for this user."""
+    """A prefix covers its topic and those below, a topic only itself, and both only for this user."""
     external = fresh("customer")
     ada, other = await add_user(external_id=external), await add_user()
-    inside, outside = ["w:4/a", "w:4/a/b", "w:4/\U0010ffff"], ["w:4", "w:4.", "w:40", "w:42/a", "w:_/a"]
+    inside, outside = ["w:4", "w:4/a", "w:4/a/b", "w:4/\U0010ffff"], ["w:4.", "w:40", "w:42/a", "w:_/a"]
     for topic in inside + outside:
         await change(users, topic, add=[ada, other])
     assert await topics(users, external, topic="w:4/") == inside
     assert await topics(users, ada, topic="w:4/a") == ["w:4/a"]
     one = await users.delete(f"/users/{ada}/topics", params={"topic": "w:4/a"})
     rest = await users.delete(f"/users/{external}/topics", params={"prefix": "w:4/"})
-    assert (one.json()["removed"], rest.json()["removed"], rest.json()["user_ids"]) == (1, 2, [ada])
+    assert (one.json()["removed"], rest.json()["removed"], rest.json()["user_ids"]) == (1, 3, [ada])
     assert await topics(users, ada) == outside
     assert await topics(users, other) == sorted(inside + outside)
 

@@ -76,13 +76,15 @@ async def test_following_again_does_not_unmute(users: httpx.AsyncClient, add_use
     """Both lists mark a topic whose prefix is muted, but not one that is only muted for a category."""
     user_id, space = await add_user(), uuid4().hex
     await change(users, user_id, add=[{"topic": f"{space}/a/"}, {**NARROW, "topic": f"{space}/"}])
-    for topic in ("a/1", "b/1"):
+    for topic in ("a", "a/1", "b/1"):
         for changes in ("add", "remove", "add"):
             await users.post(f"/topics/{space}/{topic}/followers", json={changes: [user_id]})
     topics = (await users.get(f"/users/{user_id}/topics")).json()["topics"]
     pages = [(await users.get(f"/topics/{one['topic']}/followers")).json() for one in topics]
     assert (
-        [one["muted"] for one in topics] == [page["followers"][0]["muted"] for page in pages] == [True, False]
+        [one["muted"] for one in topics]
+        == [page["followers"][0]["muted"] for page in pages]
+        == [True, True, False]
     )
 
 

@@ -24,7 +24,7 @@ channel_option = click.option("--channel", type=CHANNELS, help="Only this channe
 def topics() -> None:
     """Manage the followers of topics, and users' mutes.
 
-    USER is an id or an external id. A prefix, such as workspace:4/, means all topics that begin with it.
+    USER is an id or an external id. A prefix, such as workspace:4/, means that topic and all below it.
     """
 
 

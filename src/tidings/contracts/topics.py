@@ -22,24 +22,37 @@ TopicOrPrefix = Annotated[
     str,
     Meta(
         pattern=rf"^{_NAME}{{1,200}}(?<!/\*)(?!\n)$",
-        description="A topic. With `/` at the end, all topics that begin with it",
+        description="A topic. With `/` at the end, also all topics below it",
         examples=["workspace:4/"],
     ),
 ]
 
 
 def is_prefix(name: str) -> bool:
-    """Whether a name stands for all topics that begin with it."""
+    """Whether a name stands for a topic and all topics below it."""
     return name.endswith("/")
 
 
 def covers(name: str, topic: str) -> bool:
-    """Whether a name is this topic, or a prefix of it."""
-    return topic.startswith(name) if is_prefix(name) else topic == name
+    """Whether a name stands for this topic. `acme/` covers both `acme` and `acme/page:17`."""
+    if topic and is_prefix(name):
+        return f"{topic.removesuffix('/')}/".startswith(name)
+    return topic == name
+
+
+def covers_sql(name: str, topic: str) -> str:
+    """`covers` as an SQL condition, from two expressions."""
+    return f"""({topic} = {name} or right({name}, 1) = '/'
+        and ({topic} = left({name}, -1) or starts_with({topic}, {name})))"""
+
+
+def names_covering(topic: str) -> list[str]:
+    """All names that cover a topic."""
+    return [topic, *prefixes_of(f"{topic}/")]
 
 
 def prefixes_of(topic: str) -> list[str]:
-    """The prefixes that cover a topic, the shortest first."""
+    """The prefixes with which a topic begins, the shortest first."""
     return [topic[: at + 1] for at, character in enumerate(topic) if character == "/"]
 
 

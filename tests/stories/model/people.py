@@ -31,8 +31,8 @@ class Switch(NamedTuple):
 
 
 def topic_covers(name: str, topic: str | None) -> bool:
-    """Whether `name` is the topic, or a prefix of it."""
-    return topic is not None and (topic.startswith(name) if name.endswith("/") else topic == name)
+    """Whether `name` is the topic, or a prefix of it. `acme/` also covers `acme`."""
+    return topic is not None and (f"{topic}/".startswith(name) if name.endswith("/") else topic == name)
 
 
 class Muting(NamedTuple):

@@ -23,7 +23,7 @@ from tidings.contracts.topics import Mute, StoredMute
 class TopicsClient(HttpClient):
     """Followers and mutes. Every method may raise `RemoteProblem` and `RemoteUnavailable`.
 
-    A name that ends with `/` is a prefix, which stands for all topics that begin with it. A `user_id` may
+    A name that ends with `/` is a prefix, which stands for a topic and all topics below it. A `user_id` may
     also be an `external_id`.
     """
 

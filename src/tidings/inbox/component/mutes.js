@@ -66,9 +66,9 @@ export class Mutes {
   }
 }
 
-/** Whether a name is this topic, or a prefix of it. */
+/** Whether a name stands for this topic. `acme/` covers both `acme` and `acme/page:17`. */
 export function covers(name, topic) {
-  return name.endsWith("/") ? topic.startsWith(name) : topic === name;
+  return name.endsWith("/") ? topic.replace(/\/?$/, "/").startsWith(name) : topic === name;
 }
 
 function keyOf({ topic, category, channel }) {

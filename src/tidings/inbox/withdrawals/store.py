@@ -46,12 +46,18 @@ class WithdrawalStore(SqlStore):
 
 
 # With `sandbox = $1`, PostgreSQL could read all of `items_by_arrival`, and expect to fill the page early.
+# It does the same with `covers_sql`, so a prefix's own topic and those below it have a scan each.
 _FIND = """
-select user_id, sandbox, id from items
-where not hidden and sandbox is not distinct from $1
-    and ($2::text[] is null or request_id = any($2)) and ($3::text is null or owner = $3)
-    and ($4::text is null or case when right($4, 1) = '/' then topic ^@ $4 else topic = $4 end)
-    and ($5::uuid[] is null or user_id = any($5))
+with matching as not materialized (
+    select user_id, sandbox, id, topic from items
+    where not hidden and sandbox is not distinct from $1
+        and ($2::text[] is null or request_id = any($2)) and ($3::text is null or owner = $3)
+        and ($5::uuid[] is null or user_id = any($5))
+)
+select user_id, sandbox, id from matching where right($4::text, 1) = '/' and topic = left($4, -1)
+union all
+select user_id, sandbox, id from matching
+where $4 is null or case when right($4, 1) = '/' then topic ^@ $4 else topic = $4 end
 limit $6
 """
 # A message that has not arrived gets a hidden row without a category, so storing it later changes nothing.

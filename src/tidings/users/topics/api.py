@@ -49,7 +49,7 @@ Store = NamedDependency[FollowerStore]
 People = NamedDependency[UserStore]
 TopicInPath = Annotated[str, PathParameter(description="Write a slash in the topic as it is, or as `%2F`")]
 TopicInQuery = Annotated[
-    str | None, QueryParameter(description="A topic. With `/` at the end, all topics that begin with it")
+    str | None, QueryParameter(description="A topic. With `/` at the end, also all topics below it")
 ]
 Prefix = Annotated[str | None, QueryParameter(description="The same as `topic`, but it must end with `/`")]
 

@@ -235,6 +235,9 @@ async def test_removal_after_a_cancellation_sends_no_fallback(comments):
         (["acme/doc:1", "acme/doc:2"], "acme/"),
         (["acme/a/1", "acme/a/1/2", "acme/a/3"], "acme/a/"),
         (["acme/1", "acme-2/1"], None),
+        (["acme", "acme/1"], "acme/"),
+        (["acme", "acme"], "acme"),
+        (["acme", "acme-2", "acme/1"], None),
         (["acme/1", None], None),
         (["https://one.example/1", "https://two.example/1"], None),
     ],
@@ -245,6 +248,16 @@ async def test_digest_has_the_common_prefix(comments, topics, common):
     await comments.close(*events)
     [digest] = await comments.digests()
     assert (await comments.read(digest["notification_id"]))["topic"] == common
+
+
+async def test_muted_prefix_covers_its_own_topic(comments):
+    """A mute of `acme/` also stops what is about `acme` itself, and nothing with a similar name."""
+    events = [(await comments.send(topic=topic))[0] for topic in ("acme", "acme-2", "acme2")]
+    users = comments.site.world.users.http
+    muted = await users.post(f"/users/{comments.user_id}/mutes", json={"add": [{"topic": "acme/"}]})
+    muted.raise_for_status()
+    await comments.close(*events)
+    assert [reason for _, reason in await comments.states(*events)] == ["topic_muted", "digested", "digested"]
 
 
 async def test_digest_has_no_sender_that_differs(comments):

@@ -11,18 +11,18 @@ pytestmark = pytest.mark.expensive
 
 
 async def test_filter_by_topic(discussion):
-    """A topic finds only itself, and a prefix all topics below it, for searching and cancelling."""
+    """A topic finds only itself, and a prefix also all below it, for searching and cancelling."""
     ada, actor = await discussion.person(), await discussion.person()
     topics = ["a", "a/1", "a/ü/%", "a0", "a.", "A/1"]
     ids = [await discussion.comment(topic, user_id=ada, actor=actor) for topic in topics]
     below = f"{discussion.prefix}a/"
     assert await discussion.find(topic=discussion.prefix) == ids
     assert await discussion.find(topic=f"{discussion.prefix}a") == ids[:1]
-    assert await discussion.find(topic=below, user_id=ada, status="scheduled") == ids[1:3]
+    assert await discussion.find(topic=below, user_id=ada, status="scheduled") == ids[:3]
     found = await discussion.read(ids[1])
     assert (found["topic"], found["actor_id"], found["digest_id"]) == (f"{below}1", actor, None)
     await discussion.call("POST", "notifications/cancel", {"filter": {"topic": below}})
-    assert await discussion.find(topic=discussion.prefix, status="cancelled") == ids[1:3]
+    assert await discussion.find(topic=discussion.prefix, status="cancelled") == ids[:3]
 
 
 async def test_cancelling_a_large_group(discussion, admin):

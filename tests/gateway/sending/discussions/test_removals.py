@@ -26,7 +26,7 @@ async def test_removal_from_a_prefix(discussion):
     later = (now() + timedelta(days=1)).isoformat()
     gone = [
         await discussion.comment("a/1"),
-        await discussion.comment("a/2", user_id=ada, send_at=later),
+        await discussion.comment("a", user_id=ada, send_at=later),
         await discussion.comment("a/1", template_id="mention"),
     ]
     kept = [await discussion.comment("a1", user_id=ada), await discussion.comment("a/1", user_id=grace)]

@@ -65,7 +65,7 @@ TopicName = Annotated[
     str | None,
     QueryParameter(
         pattern=r"^[^\x00-\x1f\x7f]{1,200}(?<!/\*)(?!\n)$",
-        description="Only notifications with this topic. With `/` at the end, all topics that begin with it",
+        description="Only notifications with this topic. With `/` at the end, also all topics below it",
     ),
 ]
 DigestId = Annotated[UUID | None, QueryParameter(description="Only the events that went into this digest")]

@@ -42,7 +42,7 @@ _CONDITIONS: Final = {
     "replace_key": "replace_key = {}",
 }
 # `0` is the character after `/`, and topics are sorted by their bytes.
-_BELOW: Final = "topic >= {0} and topic < left({0}, -1) || '0'"
+_BELOW: Final = "(topic = left({0}, -1) or topic >= {0} and topic < left({0}, -1) || '0')"
 _TIMES: Final = {"since", "until"}
 _MAY_SORT: Final = {"user_id", "request_id", "topic", "group_id", "replace_key"}
 """Filters that usually match few notifications, or may lack an index in the order of ids."""

@@ -7,11 +7,11 @@ from uuid import UUID
 import asyncpg
 
 from tidings.contracts.cancels import MAX_LEFT
+from tidings.contracts.topics import covers_sql
 from tidings.contracts.withdrawals import NamedMessage, WithdrawalFilter
 from tidings.gateway.notifications.redaction import redact
 from tidings.gateway.notifications.states import WAITING
 from tidings.gateway.sending.cancel.store import CANCEL_MANY_TIMEOUT
-from tidings.gateway.sending.digests.store import covers_sql
 from tidings.kit.ids import uuid_of
 from tidings.kit.postgres.planner import PLAN_EACH_TIME
 from tidings.kit.postgres.stores import SqlStore

@@ -9,6 +9,7 @@ import asyncpg
 
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.decoding import known
+from tidings.contracts.topics import covers_sql
 from tidings.gateway.notifications.fallbacks import PrimaryNotification
 from tidings.gateway.notifications.redaction import redact
 from tidings.gateway.notifications.states import SETTLED, WAITING
@@ -17,7 +18,6 @@ from tidings.gateway.sending.digests.store import (
     EVENT_COLUMNS,
     MAX_KEYS,
     HeldNotification,
-    covers_sql,
 )
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Connection, Database
 

@@ -174,10 +174,11 @@ def _build_digest_message(
 def _common_topic(first: str, last: str) -> str | None:
     """Choose a digest's topic: the topic that its notifications share, or their longest common prefix.
 
-    `first` and `last` are their lowest and highest topics in sort order. None if they have nothing in common.
+    `first` and `last` are their lowest and highest topics in sort order, each with `/` at its end. None if
+    they have nothing in common.
     """
     if first == last:
-        return first or None
+        return first.removesuffix("/") or None
     return next((one for one in reversed(prefixes_of(first)) if last.startswith(one) and has_name(one)), None)
 
 
@@ -200,7 +201,7 @@ cross join lateral (select * from notifications where id = event_id and id betwe
 _SUMMARIES = f"""
 select place, count(*), count(distinct actor_id) as actor_count,
     (array_agg(id order by accepted_at desc, id desc))[:$5] as newest,
-    min(coalesce(topic, '')) as first_topic, max(coalesce(topic, '')) as last_topic,
+    min(coalesce(topic || '/', '')) as first_topic, max(coalesce(topic || '/', '')) as last_topic,
     bool_or(fallback_id is not null) as some_have_fallbacks,
     bool_or({FIXED_ADDRESS} is null) as some_name_no_address,
     count(distinct coalesce(message #>> '{{email,from_name}}', '')) = 1 as has_one_name,

@@ -79,11 +79,6 @@ class HeldNotification(msgspec.Struct, frozen=True, gc=False):
         return self.fallback_of is not None and self.earliest is None
 
 
-def covers_sql(name: str, topic: str) -> str:
-    """An SQL condition: `name` is `topic`, or a prefix of it that ends in `/` (`contracts.topics.covers`)."""
-    return f"({topic} = {name} or right({name}, 1) = '/' and starts_with({topic}, {name}))"
-
-
 async def due_keys(connection: Connection) -> dict[bytes, str]:
     """The keys of the next digests that are due, each with the id of its user."""
     async with planned(connection, IN_INDEX_ORDER):

@@ -11,8 +11,8 @@ from typing import Final
 from uuid import UUID
 
 from tidings.contracts.codes import Channel
+from tidings.contracts.topics import covers_sql
 from tidings.gateway.sending.cancel.store import CANCEL_MANY_TIMEOUT
-from tidings.gateway.sending.digests.store import covers_sql
 from tidings.kit.ids import now
 from tidings.kit.postgres.planner import PLAN_EACH_TIME
 from tidings.kit.postgres.stores import SqlStore
