@@ -1,6 +1,5 @@
 """Categories whose digests cannot be rendered."""
 
-from importlib.resources import files
 from uuid import uuid4
 
 import pytest
@@ -41,34 +40,3 @@ async def test_wrong_digest_templates_are_named(caller, world):  # noqa: F811 - 
     assert "does not have: items." in found["unfit"]["detail"]
     for name in ids.values():
         await caller.delete(f"/v1/categories/{name}")
-
-
-async def test_variables_that_the_ready_made_digest_does_not_show(caller, open_gateway):  # noqa: F811 - fixtures
-    """The doctor names templates without the three variables, until the digest is given other names."""
-    name = f"comments-{uuid4().hex}"
-    source = (files("tidings.templates") / "ready_made/activity-digest/email.en.txt").read_text("utf-8")
-    source = source.replace('{% include "brand" %}', "")
-
-    async def publish(template_id, text, **fields):
-        content = {"en": {"email": {"subject": "News", "text": text}}}
-        response = await caller.put(f"/v1/templates/{template_id}", json={"content": content, **fields})
-        response.raise_for_status()
-
-    async def details():
-        async with open_gateway() as fresh:  # a gateway keeps its diagnosis for some seconds
-            findings = (await fresh.get("/v1/diagnosis")).json()["findings"]
-        return [one["detail"] for one in findings if one["subject"] == f"digests of {name}"]
-
-    await publish("activity-digest", source, category="general")
-    category = {"name": "Comments", "digest": {"template_id": "activity-digest", "every": "week"}}
-    (await caller.put(f"/v1/categories/{name}", json=category)).raise_for_status()
-    await publish(f"{name}-other", "{{ comment }}", category=name)
-    await publish(f"{name}-optional", "{{ title|default('') }}", category=name)
-    await publish(f"{name}-declared", "{{ comment }}", category=name, schema={"properties": {"url": {}}})
-    await publish(f"{name}-never-held", "{{ comment }}", category=name, expires_after={"hours": 1})
-
-    (detail,) = await details()
-    assert f" for {name}-other, because" in detail
-    await publish("activity-digest", source.replace("variables.text", "variables.comment"))
-    assert await details() == []
-    await caller.delete(f"/v1/categories/{name}")

@@ -1,6 +1,7 @@
 """Which notifications wait for a digest, and until when."""
 
 from datetime import datetime, time, timedelta
+from importlib.resources import files
 from uuid import uuid4
 from zoneinfo import ZoneInfo
 
@@ -95,7 +96,7 @@ async def test_event_waits_for_the_window_of_its_category(comments):
         {"expires_at": (now() + timedelta(days=30)).isoformat()},
         {"send_at": (now() - timedelta(seconds=2)).isoformat()},
         {"send_at_local": "2020-01-01T08:00:00"},
-        {"email": {"reply_to": "help@example.com"}},
+        {"email": {"cc": ["help@example.com"]}},
         {"channel": "inbox"},
     ],
     ids=lambda fields: next(iter(fields)),
@@ -104,6 +105,53 @@ async def test_some_requests_are_never_held(comments, fields):
     """Urgent notifications, those with options that a digest would lose, and inbox messages do not wait."""
     [event] = await comments.send(**fields)
     assert await comments.states(event) == [("accepted", None)]
+
+
+async def test_each_reply_to_has_its_digest(comments):
+    """Emails with the same addresses for replies are combined, and their digest keeps these."""
+    eve, bo = "eve@example.com", "bo@example.com"
+    groups = [await comments.send(2, email={"reply_to": one}) for one in (eve, [eve, bo], None)]
+    await comments.close(*(one for group in groups for one in group))
+    emails = [one.get("email") or {} for one in await comments.digests()]
+    assert dict(zip(map(tuple, await comments.listed()), emails, strict=True)) == {
+        tuple(groups[0]): {"reply_to": eve},
+        tuple(groups[1]): {"reply_to": eve, "further_reply_to": [bo]},
+        tuple(groups[2]): {},
+    }
+
+
+async def use_activity_digest(comments):
+    """Give the category the ready-made digest, edited to show `comment` instead of `text`."""
+    source = (files("tidings.templates") / "ready_made/activity-digest/email.en.txt").read_text("utf-8")
+    source = source.replace('{% include "brand" %}', "").replace("variables.text", "variables.comment")
+    templates = comments.site.world.templates
+    content = {"en": {"email": {"subject": "News", "text": source}, "push": {"title": "{{ count }} updates"}}}
+    response = await templates.http.put(
+        "/templates/activity-digest", json={"category": "general", "content": content}
+    )
+    response.raise_for_status()
+    await comments.set_digest("10m", template_id="activity-digest")
+
+
+async def test_ready_made_digest_holds_only_what_it_shows(comments):
+    """A notification without a title, a text or a link goes alone. The digest's edited names count."""
+    await use_activity_digest(comments)
+    unshown = [{"text": "Hi"}, {"text": "Hi", "title": "", "url": None}]
+    shown = [{"text": "Hi", "comment": "Hi"}, {"text": "Hi", "url": "https://example.com/1"}]
+    events = [(await comments.send(variables=one))[0] for one in unshown + shown]
+    events += await comments.send(channel="push")
+    assert await comments.states(*events) == [("accepted", None)] * 2 + [WAITING] * 3
+
+
+async def test_waiting_event_that_the_digest_cannot_show(comments, open_quiet):
+    """If such a notification waits already, it is sent alone when the others are combined."""
+    events = await comments.send()
+    events += await comments.send(2, variables={"text": "Hi", "title": "A comment"})
+    await use_activity_digest(comments)
+    await comments.make_due(*events)
+    async with open_quiet() as fresh:  # a gateway keeps the categories for some seconds
+        await fresh.drain()
+    assert await comments.states(*events) == [QUEUED, DIGESTED, DIGESTED]
 
 
 async def test_own_content_and_secrets_are_never_held(comments):
@@ -164,10 +212,10 @@ async def test_test_of_a_broadcast_is_not_held(comments):
 @pytest.mark.parametrize(
     ("fields", "codes"),
     [
-        ({"email": {"reply_to": "help@example.com"}}, ["email_skips_digest"]),
-        ({"email": {"reply_to": "help@example.com"}, "topic": "issue:1"}, ["email_skips_digest"]),
-        ({"email": {"reply_to": "help@example.com"}, "priority": "critical"}, []),
-        ({"email": {"from_name": "Bo"}}, []),
+        ({"email": {"cc": ["help@example.com"]}}, ["email_skips_digest"]),
+        ({"email": {"cc": ["help@example.com"]}, "topic": "issue:1"}, ["email_skips_digest"]),
+        ({"email": {"cc": ["help@example.com"]}, "priority": "critical"}, []),
+        ({"email": {"from_name": "Bo", "reply_to": "help@example.com"}}, []),
     ],
 )
 async def test_email_options_that_skip_the_digest_get_a_warning(comments, fields, codes):

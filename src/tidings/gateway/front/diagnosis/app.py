@@ -18,7 +18,6 @@ from tidings.gateway.front.diagnosis.categories import missing_categories_check
 from tidings.gateway.front.diagnosis.collector import SERVICE_TIMEOUT, DiagnosisCollector
 from tidings.gateway.front.diagnosis.lost import lost_messages_check
 from tidings.gateway.front.diagnosis.stored_settings import (
-    activity_digest_check,
     digest_templates_check,
     sender_domains_check,
 )
@@ -59,7 +58,6 @@ def build_diagnosis_collector(connections: Connections, concerns: Mapping[str, C
         endpoint_keys_check(database),
         endpoint_health_check(database),
         digest_templates_check(services["users"], TemplatesClient(services["templates"])),
-        activity_digest_check(services["users"], services["templates"]),
         missing_categories_check(database, services["users"], services["templates"]),
         broker_connection_check(broker),
         queues_check(broker, queues),

@@ -7,11 +7,11 @@ from typing import Final
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.templates import Template, Templates
 from tidings.contracts.users import Categories
-from tidings.gateway.front.diagnosis.stored_settings import format_names
 from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.postgres.database import Database
 
+MAX_NAMED: Final = 10
 NEXT_SCHEDULES: Final = 1000
 """How many schedules are read. Each user may have one, and this check runs regularly."""
 
@@ -60,9 +60,9 @@ def _missing_category_finding(category_id: str, published: Sequence[str], others
     subject = Subject(Area.SETTINGS, f"category {category_id}")
     detail = "There is no such category"
     if published:
-        detail += f", so requests with these templates are refused: {format_names(published)}"
+        detail += f", so requests with these templates are refused: {_format_names(published)}"
     if others:
-        detail += f". It is named by {format_names(others)}"
+        detail += f". It is named by {_format_names(others)}"
     remedy = f"Add it with PUT /v1/categories/{category_id}, or name another category there"
     return (subject.error if published else subject.warning)(detail, remedy)
 
@@ -73,3 +73,9 @@ select notification ->> 'category', id from (
 ) as upcoming
 where not sandbox and notification ->> 'category' is not null order by id
 """
+
+
+def _format_names(names: Sequence[str]) -> str:
+    """The first names, and the number of the others."""
+    more = len(names) - MAX_NAMED
+    return ", ".join(names[:MAX_NAMED]) + (f" and {more} more" if more > 0 else "")

@@ -29,7 +29,7 @@ SKIPS_DIGEST: Final = RequestWarning(
     code="email_skips_digest",
     field="$.email",
     message="The email is sent singly, because the digest of its category would lose these options. To let "
-    "it wait for the digest, set only `sender`, `from` and `from_name`",
+    "it wait for the digest, set only `sender`, `from`, `from_name` and `reply_to`",
 )
 
 

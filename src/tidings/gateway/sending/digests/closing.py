@@ -52,9 +52,11 @@ _ENDINGS: dict[Reason, tuple[Status, str | None]] = {
 class _ClosingPlan:
     """The plan for notifications whose digest is due: which to drop, postpone, send alone or combine.
 
-    `digests` lists the digests to create, each as a template id and the notifications to combine.
+    `digests` lists the digests to create, each as a template id and the notifications to combine. The
+    `unshown` ones are never combined.
     """
 
+    unshown: Container[UUID] = field(default=(), compare=False)
     left_out: dict[HeldNotification, Reason] = field(default_factory=dict)
     postponed: dict[HeldNotification, datetime] = field(default_factory=dict)
     alone: list[HeldNotification] = field(default_factory=list)
@@ -85,8 +87,11 @@ class _ClosingPlan:
             self.postponed |= {
                 one: end + FALLBACK_LAG if one.has_fixed_time else end for one in rest if one.send_at < end
             }
-        elif len(rest) > 1 and category and category.digest and not category.required:
-            self.digests.append((category.digest.template_id, rest))
+            return
+        shown = [one for one in rest if one.id not in self.unshown]
+        if len(shown) > 1 and category and category.digest and not category.required:
+            self.digests.append((category.digest.template_id, shown))
+            self.alone += [one for one in rest if one.id in self.unshown]
         else:
             self.alone += rest
 
@@ -116,7 +121,7 @@ class DigestCloser:
         async with self.states.transaction(timeout=CLOSING_TIMEOUT) as connection:
             locked = await store.lock_due(connection, due)
             read = await store.find_seen_events(connection, [one for events in locked for one in events])
-            plan = _ClosingPlan()
+            plan = _ClosingPlan(unshown=await store.find_unshown_events(connection, chain(*locked), policies))
             for events in locked:
                 category = categories[category_of(events[0].key)]
                 contact = contacts[events[0].key]

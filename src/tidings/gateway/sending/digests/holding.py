@@ -1,7 +1,7 @@
 """Decides which new notifications wait for a digest, and until when."""
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from hashlib import blake2b
 from time import monotonic
@@ -23,7 +23,11 @@ from tidings.contracts.notifications import NewNotification
 from tidings.contracts.templates import GENERAL_CATEGORY, CompiledTemplate
 from tidings.contracts.users import Category, Contact
 from tidings.gateway.notifications.storage.resolved import NewRow, ResolvedRecipient
-from tidings.gateway.sending.digests.templates import is_stricter_about_duplicates
+from tidings.gateway.sending.digests.templates import (
+    ACTIVITY_DIGEST,
+    find_shown_variables,
+    is_stricter_about_duplicates,
+)
 from tidings.gateway.sending.digests.timing import due_time, period_of
 from tidings.kit.telemetry.outages import log_outage
 
@@ -37,13 +41,19 @@ _NO_PARTS: Final = EmailParts()
 class DigestPolicy(NamedTuple):
     """The digest settings of a category, which decide which notifications are combined.
 
-    `channels` are those that have digests, each with the variables that the digest's template needs.
+    `channels` are those that have digests, each with the variables that the digest's template needs. `shown`
+    are the only variables of notifications that it shows on a channel, where that is known.
     """
 
     category: Category
     digest: Digest
     channels: Mapping[Channel, Sequence[str]]
     template: CompiledTemplate | None
+    shown: Mapping[Channel, frozenset[str]]
+
+    def can_show(self, channel: Channel, names: Iterable[str]) -> bool:
+        """Whether a digest would say anything about a notification that has values for these variables."""
+        return channel not in self.shown or not self.shown[channel].isdisjoint(names)
 
     def can_include(self, message: DeliveryMessage) -> bool:
         """Whether a digest can contain a notification."""
@@ -65,6 +75,7 @@ class DigestPolicy(NamedTuple):
             (message.user_id, message.channel),
             [sender] if is_brand or is_needed else [],
             message.topic if self.digest.per_topic else None,
+            *filter(None, [parts.replies]),  # keys without a `reply_to` do not change either
         )
         text = msgspec.json.encode(shared, order="sorted")
         return key_prefix(self.category.id) + blake2b(text, digest_size=16).digest()
@@ -82,6 +93,7 @@ class DigestScheduler:
         self._templates = templates
         self._fresh_until = 0.0
         self._refreshing = asyncio.Lock()
+        self._shown_by_version: dict[int, Mapping[Channel, frozenset[str]]] = {}
 
     async def policy_for_request(
         self, request: NewNotification, template: CompiledTemplate | None
@@ -110,7 +122,9 @@ class DigestScheduler:
             template = await self._templates.newest(category.digest.template_id)
         needs = template.variables if template else {one: [] for one in Channel}
         channels = {one: names for one, names in needs.items() if CHANNELS[one].address}
-        return DigestPolicy(category, category.digest, channels, template)
+        return DigestPolicy(
+            category, category.digest, channels, template, self._find_shown_variables(template)
+        )
 
     async def hold_for_digest(
         self, recipients: Sequence[ResolvedRecipient], policy: DigestPolicy, contacts: Mapping[str, Contact]
@@ -122,6 +136,14 @@ class DigestScheduler:
         """
         known = await self._fetch_missing_contacts(recipients, contacts)
         return [replace(one, rows=_hold_rows(one.rows, known.get(one.user_id), policy)) for one in recipients]
+
+    def _find_shown_variables(self, template: CompiledTemplate | None) -> Mapping[Channel, frozenset[str]]:
+        # Other templates may describe an event in other ways, such as by its `template_id`.
+        if template is None or template.id != ACTIVITY_DIGEST:
+            return {}
+        if template.version not in self._shown_by_version:
+            self._shown_by_version = {template.version: find_shown_variables(template)}
+        return self._shown_by_version[template.version]
 
     async def _refresh_categories(self) -> None:
         async with self._refreshing:
@@ -160,11 +182,18 @@ def _may_wait_for_digest(request: NewNotification) -> bool:
 
 
 def has_only_sender(parts: EmailParts | None) -> bool:
-    """Whether an email has no options apart from its sender, which is all that a digest can keep."""
+    """Whether an email has no options but its sender and `reply_to`, which are all that a digest keeps."""
     if parts is None:
         return True
     others = replace(
-        parts, sender=None, key_senders=[], from_address=None, from_name=None, from_name_for=None
+        parts,
+        sender=None,
+        key_senders=[],
+        from_address=None,
+        from_name=None,
+        from_name_for=None,
+        reply_to=None,
+        further_reply_to=[],
     )
     return others == _NO_PARTS
 
@@ -177,6 +206,10 @@ def _needs_fallback(category: Category, contact: Contact, message: DeliveryMessa
     channel = message.channel
     is_reached = CHANNELS[channel].reaches(contact) and category.wanted(contact.preferences, channel)
     return not is_reached or contact.has_muted(message.topic, category, channel)
+
+
+def _names_with_values(message: DeliveryMessage) -> Iterable[str]:
+    return (name for name, value in message.variables.items() if value not in (None, ""))
 
 
 def key_prefix(category_id: str) -> bytes:
@@ -203,6 +236,7 @@ def _hold_rows(rows: Sequence[NewRow], contact: Contact | None, policy: DigestPo
         elif (
             period is not Frequency.NOW
             and policy.can_include(message)
+            and policy.can_show(message.channel, _names_with_values(message))
             and not (row.fallback_id and contact and _needs_fallback(category, contact, message))
         ):
             if row.send_at:

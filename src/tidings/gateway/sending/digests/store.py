@@ -151,6 +151,17 @@ async def reschedule(connection: Connection, times: Mapping[HeldNotification, da
     await connection.execute(_SHIFT, *span, [shifts[one] for one in span.ids], now())
 
 
+async def find_unshown_events(
+    connection: Connection, events: Iterable[HeldNotification], policies: Mapping[str, DigestPolicy | None]
+) -> set[UUID]:
+    """The events about which their digest would say nothing, as after a change of its template."""
+    wanted = {one.id: policy for one in events if (policy := policies[category_of(one.key)]) and policy.shown}
+    rows = await connection.fetch(_NAMES_WITH_VALUES, *span_of(wanted)) if wanted else ()
+    return {
+        row["id"] for row in rows if not wanted[row["id"]].can_show(Channel(row["channel"]), row["names"])
+    }
+
+
 async def hold_fallbacks(
     connection: Connection, events: Iterable[HeldNotification], policies: Mapping[str, DigestPolicy | None]
 ) -> None:
@@ -240,6 +251,10 @@ _FALLBACKS = f"""
 select id, owner, jsonb_set(message, '{{variables}}', case when message -> 'variables' ? $4
     then jsonb_build_object($4, message -> 'variables' -> $4) else '{{}}' end)::text as message
 from notifications where id = any($1::uuid[]) and id between $2 and $3 and {UNTOUCHED}
+"""
+_NAMES_WITH_VALUES = """
+select id, channel, array(select key from jsonb_each_text(message -> 'variables') where value <> '') as names
+from notifications where id = any($1::uuid[]) and id between $2 and $3
 """
 _SET_KEYS = """
 update notifications n set digest_key = held.key from unnest($1::uuid[], $4::bytea[]) as held (id, key)

@@ -1,14 +1,18 @@
 """Decides whether a template can render digests, and which events those can contain."""
 
+import re
 from itertools import product
 from typing import Final
 
+import msgspec
+
 from tidings.contracts.channels import CHANNELS
-from tidings.contracts.codes import WhenAmbiguous
+from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.digests import DigestVariables
 from tidings.contracts.templates import CompiledTemplate
 
-REMEDY: Final = "Change the template, or use another one, such as the ready-made `activity-digest`"
+ACTIVITY_DIGEST: Final = "activity-digest"
+REMEDY: Final = f"Change the template, or use another one, such as the ready-made `{ACTIVITY_DIGEST}`"
 _GIVEN: Final = (*DigestVariables.__struct_fields__, "actors")
 _CAUTION: Final = {WhenAmbiguous.WAIT: 1, WhenAmbiguous.GIVE_UP: 2}
 
@@ -25,6 +29,16 @@ def unfit_for_digests(template: CompiledTemplate) -> str | None:
             f"A digest has {', '.join(_GIVEN)}"
         )
     return None
+
+
+def find_shown_variables(digest: CompiledTemplate) -> dict[Channel, frozenset[str]]:
+    """The variables of events that the ready-made digest shows on each channel, also after it was edited."""
+    shown = {}
+    for channel in Channel:
+        sources = msgspec.json.encode([local.on(channel) for local in digest.forms.values()]).decode()
+        if names := re.findall(r"\.variables\.(\w+)", sources):
+            shown[channel] = frozenset(names)
+    return shown
 
 
 def is_stricter_about_duplicates(event: CompiledTemplate, digest: CompiledTemplate | None) -> bool:
