@@ -168,7 +168,8 @@ def _check_defaults_size(defaults: BatchDefaults) -> None:
     if size > MAX_DEFAULTS_BYTES:
         message = (
             f"The defaults have {size:,} bytes. The limit is {MAX_DEFAULTS_BYTES:,} (64 KiB), because each "
-            "notification gets a copy. Put large files on a server, and give their `url`"
+            f"notification gets a copy. With `all_or_nothing`, up to {MAX_TOGETHER} notifications can share "
+            "larger defaults, such as attachments. Or put large files on a server, and give their `url`"
         )
         raise invalid_field("$.defaults", message)
 
