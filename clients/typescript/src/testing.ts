@@ -372,6 +372,9 @@ function withDefaults(own: Json, defaults: Json): Json {
   for (const name of ["variables", "metadata"]) {
     if (shared[name] && kindOf(own[name]) === "Object") request[name] = { ...shared[name], ...own[name] as Json };
   }
+  if (shared.email && kindOf(own.email) === "Object") {
+    request.email = withoutNull({ ...shared.email, ...own.email as Json });
+  }
   return withoutNull(request);
 }
 

@@ -45,9 +45,9 @@ class BatchDefaults(TimedFields, frozen=True, kw_only=True, omit_defaults=True):
 class NewBatch(Incoming, frozen=True, kw_only=True):
     """A request to send many notifications.
 
-    Fields of a notification override those of `defaults`; `variables` and `metadata` are merged by name.
-    Null removes a default. A notification with a template ignores the `content` and `category` of `defaults`.
-    A notification with content ignores the template and the `variables`.
+    Fields of a notification override those of `defaults`; `variables` and `metadata` are merged by name,
+    and `email` by field. Null removes a default. A notification with a template ignores the `content` and
+    `category` of `defaults`. A notification with content ignores the template and the `variables`.
     """
 
     notifications: Annotated[

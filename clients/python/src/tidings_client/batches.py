@@ -53,13 +53,21 @@ class BatchRequest:
     @property
     def requests(self) -> Iterator[dict[str, Any]]:
         """The notifications with their defaults."""
-        return (with_defaults(one, self._shared) for one in self._items)
+        return (merge_item(one, self._shared) for one in self._items)
 
     def result(self, response: Batch) -> Batch:
         """The gateway's response with the client's own refusals, in the caller's order."""
         sent = [msgspec.structs.replace(one, index=self._indexes[one.index]) for one in response.items]
         items = sorted([*sent, *self._refused], key=lambda one: one.index)
         return msgspec.structs.replace(response, refused=response.refused + len(self._refused), items=items)
+
+
+def merge_item(item: Mapping[str, Any], shared: Mapping[str, Any]) -> dict[str, Any]:
+    """A notification as the gateway reads it from a batch. Both arguments are fields of the API."""
+    request = with_defaults(item, shared)
+    if isinstance(item.get("email"), Mapping) and isinstance(shared.get("email"), Mapping):
+        request["email"] = with_defaults(item["email"], shared["email"])
+    return request
 
 
 def of_whole_batch(index: int, error: Refused) -> Refused:
@@ -100,5 +108,16 @@ def _build_item(own: object, defaults: Mapping[str, Any], shared: Mapping[str, A
     item = {name: value for name, value in whole.items() if name in given or value != shared.get(name, ...)}
     item |= {name: given[name] for name in MERGED_BY_NAME if name in given}
     item |= {name: None for name in with_defaults(item, shared) if name not in whole}
+    if isinstance(item.get("email"), Mapping) and isinstance(shared.get("email"), Mapping):
+        item["email"] = {**dict.fromkeys(_find_removed_options(own, shared["email"])), **item["email"]}
     # A copy, because a generator may change its objects after it has yielded them.
     return msgspec.json.decode(as_json(item), type=dict[str, Any])
+
+
+def _find_removed_options(own: Mapping[str, Any], email: Mapping[str, Any]) -> list[str]:
+    """The default email options that None for `email` or `sender` removes. The gateway keeps all others."""
+    return [
+        name
+        for name in email
+        if own.get("email", ...) is None or (name == "sender" and own.get(name, ...) is None)
+    ]

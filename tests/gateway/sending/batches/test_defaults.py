@@ -68,6 +68,54 @@ async def test_null_removes_any_default(gateway, admin, together):
         assert (await gateway.post(PATH, json=alone | TEXT)).json()["id"] == accepted["id"]
 
 
+@both_modes
+async def test_email_options_are_merged_by_field(gateway, admin, together):
+    """An item keeps the default email options that it does not give, and null removes one."""
+    common = {"from_name": "Legal", "reply_to": "legal@example.com", "bcc": ["archive@example.com"]}
+    own = [with_file(9), {"reply_to": "bo@example.com"}, {"bcc": None, "from_name": None}, {}]
+    items = [item(email=one) for one in own]
+    batch = {"notifications": items, "defaults": TEXT | {"email": common}, "all_or_nothing": together}
+    ids = [one["id"] for one in (await gateway.post(BATCH, json=batch)).json()["items"]]
+    emails = [(await message_of(admin, one))["email"] for one in ids]
+    assert [one["filename"] for one in emails[0].pop("attachments")] == ["minutes.txt"]
+    assert emails == [common, common | own[1], {"reply_to": common["reply_to"]}, common]
+    assert [one["id"] for one in (await gateway.post(BATCH, json=batch)).json()["items"]] == ids
+
+
+@both_modes
+async def test_repeat_of_an_item_that_got_no_default_email(gateway, admin, together):
+    """2.0 accepts an item with only its own email options. Its repeat gets the first response."""
+    own = item(email=with_file(9) | {"from_name": None})
+    first = (await gateway.post(PATH, json=own | TEXT)).json()["id"]
+    defaults = TEXT | {"email": {"reply_to": "legal@example.com"}}
+    batch = {"notifications": [own], "defaults": defaults, "all_or_nothing": together}
+    [again] = (await gateway.post(BATCH, json=batch)).json()["items"]
+    [dry] = (await gateway.post(f"{BATCH}/dry-run", json=batch)).json()["items"]
+    assert (again["id"], again["replayed"], dry["replay_of"], dry["code"]) == (first, True, first, None)
+    assert "reply_to" not in (await message_of(admin, first))["email"]
+
+
+@pytest.mark.parametrize("unchanged", [0, 1])
+async def test_default_file_is_stored_once(gateway, admin, unchanged):
+    """With `all_or_nothing`, items with their own options share the default file. Each has its own errors."""
+    replies = [fresh_address(), fresh_address()]
+    items = [item(email={"reply_to": one}) for one in replies] + [item()] * unchanged
+    batch = {"notifications": items, "defaults": TEXT | {"email": with_file(300_000)}, "all_or_nothing": True}
+    wrong = await gateway.post(BATCH, json=batch | {"notifications": [*items, item(email={"cc": ["a@"]})]})
+    assert wrong.json()["errors"][0]["field"] == f"$.notifications[{len(items)}].email.cc[0]"
+    accepted = (await gateway.post(BATCH, json=batch)).json()["items"]
+    emails = [(await message_of(admin, one["id"]))["email"] for one in accepted]
+    assert [one["reply_to"] for one in emails[:2]] == replies
+    [file_id] = {one["attachments"][0]["id"] for one in emails}
+    assert await admin.fetchval("select length(content) from attachments where id = $1", file_id) == 300_000
+
+
+async def test_large_defaults_are_told_about_all_or_nothing(gateway):
+    """The error about a large file in the defaults names the mode that accepts it."""
+    batch = {"notifications": [item()], "defaults": TEXT | {"email": with_file(100_000)}}
+    assert "`all_or_nothing`" in (await gateway.post(BATCH, json=batch)).json()["errors"][0]["message"]
+
+
 async def test_dry_run_of_joint_batch_has_its_limits(gateway):
     """Large defaults are allowed with `all_or_nothing`, and more than 100 notifications are not."""
     defaults = TEXT | {"email": with_file(100_000)}

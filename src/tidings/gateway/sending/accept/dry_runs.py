@@ -107,8 +107,11 @@ class DryRunner:
         batch_keys: frozenset[str] = frozenset(),
         *,
         batch_size: int = 1,
+        unmerged: NewNotification | None = None,
     ) -> DryRun:
         """The outcome that the request would have now. `batch_keys` are the idempotency keys of its batch.
+
+        If there is an `unmerged` request, it gives the fingerprint (batches/rules.py).
 
         Raises:
             TooManyRequests: the caller sends too many requests.
@@ -117,6 +120,7 @@ class DryRunner:
         max_checked = min(MAX_TRIED, MAX_TRIED_IN_BATCH // batch_size)
         try:
             key = idempotency_key_of(request, idempotency_key)
+            fingerprint = await asyncio.to_thread(fingerprint_of, unmerged or request, key)
             with self.resolver.new_quota() as quota:
                 outcome = await self._simulate_accept(
                     request,
@@ -124,6 +128,7 @@ class DryRunner:
                     caller,
                     usage,
                     steps,
+                    fingerprint=fingerprint,
                     batch_keys=batch_keys,
                     quota=quota,
                     max_checked=max_checked,
@@ -141,12 +146,12 @@ class DryRunner:
         usage: RateLimitUsage,
         steps: list[ExplainedStep],
         *,
+        fingerprint: bytes,
         batch_keys: frozenset[str],
         quota: FanOutQuota,
         max_checked: int,
     ) -> DryRun:
         """Predict the outcome with the steps of `RequestAcceptor`, in the same order."""
-        fingerprint = await asyncio.to_thread(fingerprint_of, request, key)
         earlier = await self.keys.receipt(caller.owner, key)
         if earlier is not None and not await self._may_count_as_new(request, earlier, fingerprint):
             return _dry_run_for_used_key(earlier, fingerprint)

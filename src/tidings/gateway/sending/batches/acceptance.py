@@ -5,11 +5,12 @@ With `all_or_nothing`, all notifications are committed in one transaction, or no
 
 import asyncio
 from collections.abc import Callable, Coroutine, Sequence
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from functools import partial
 from typing import Any, TypeGuard
 
 import msgspec
+from msgspec.structs import replace
 
 from tidings.contracts.batches import BatchAnswer, BatchFault, BatchItem, BatchProblem
 from tidings.contracts.codes import Channel
@@ -18,7 +19,7 @@ from tidings.contracts.warnings import warning_headers
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.sending.accept.acceptance import KEY_REUSED, Outcome, RequestAcceptor, Submission
 from tidings.gateway.sending.accept.downloads import AttachmentUnavailable, Downloads
-from tidings.gateway.sending.accept.email_options import resolve_email_options
+from tidings.gateway.sending.accept.email_options import ResolvedEmailOptions, resolve_email_options
 from tidings.gateway.sending.accept.fingerprints import encode_with_file_digests
 from tidings.gateway.sending.accept.trials import TrialBudget
 from tidings.gateway.sending.batches.rules import Batch
@@ -64,7 +65,7 @@ async def accept_batch(
 
     def read_item(index: int) -> Submission | ProblemError:
         try:
-            request, key = batch.read(index)
+            request, key, unmerged = batch.read(index)
         except ProblemError as problem:
             return problem
         return Submission(
@@ -73,6 +74,7 @@ async def accept_batch(
             caller,
             usage,
             batch_keys=batch.keys,
+            unmerged=unmerged,
             downloads=downloads,
             budget=budget,
             quota=quota,
@@ -219,8 +221,8 @@ def _read_submissions(batch: Batch, caller: Principal, usage: RateLimitUsage) ->
     submissions = []
     for index in range(len(batch.items)):
         try:
-            request, key = batch.read(index)
-            one = Submission(request, key, caller, usage, batch_keys=batch.keys)
+            request, key, unmerged = batch.read(index)
+            one = Submission(request, key, caller, usage, batch_keys=batch.keys, unmerged=unmerged)
             one.set_key_and_fingerprint(digests if request.email is batch.email else None)
         except ProblemError as problem:
             raise _as_batch_error(index, problem) from problem
@@ -231,15 +233,32 @@ def _read_submissions(batch: Batch, caller: Principal, usage: RateLimitUsage) ->
 def _share_email_options(email: EmailOptions | None, submissions: Sequence[Submission]) -> None:
     """Validate a batch's default `email` options once, for all notifications that use them unchanged.
 
-    These notifications share the result, so that the attachments are stored only once.
+    These notifications share the result, so that the attachments are stored only once. Those that change
+    other options share its attachments.
     """
-    sharing = [one for one in submissions if one.request.email is email]
-    if email and sharing:
-        shared_email = resolve_email_options(
+    if email is None:
+        return
+    shared = None
+    if sharing := [one for one in submissions if one.request.email is email]:
+        shared = resolve_email_options(
             email, set.intersection(*(set(one.request.channels or Channel) for one in sharing))
         )
         for one in sharing:
-            one.shared_email = shared_email
+            one.shared_email = shared
+    for one in submissions:
+        own = one.request.email
+        if one.unmerged and own and own.attachments and own.attachments is email.attachments:
+            with suppress(ProblemError):  # resolving the notification finds the same error, as its own
+                shared = shared or resolve_email_options(own, [Channel.EMAIL])
+                one.shared_email = _resolve_with_files(own, shared)
+
+
+def _resolve_with_files(options: EmailOptions, shared: ResolvedEmailOptions) -> ResolvedEmailOptions:
+    """Validate email options whose attachments are those of `shared`."""
+    parts = resolve_email_options(replace(options, attachments=[]), [Channel.EMAIL]).parts
+    return replace(
+        shared, parts=parts and shared.parts and replace(parts, attachments=shared.parts.attachments)
+    )
 
 
 def _raise_first_error(acceptor: RequestAcceptor, submissions: Sequence[Submission]) -> None:

@@ -37,11 +37,11 @@ class BatchDryRunner:
 
         async def run_item(index: int) -> DryRun:
             try:
-                request, key = batch.read(index)
+                request, key, unmerged = batch.read(index)
             except Unprocessable as error:
                 return rejected_dry_run([], error)
             return await self._dry_runs.run(
-                request, key, caller, usage, batch.keys, batch_size=len(batch.items)
+                request, key, caller, usage, batch.keys, batch_size=len(batch.items), unmerged=unmerged
             )
 
         found: dict[int, DryRun] = {}

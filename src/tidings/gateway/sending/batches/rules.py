@@ -5,7 +5,7 @@ Notifications are read one by one, so that a malformed one does not reject the o
 
 from collections import Counter
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -36,6 +36,26 @@ _OVERRIDDEN_DEFAULTS = {
     "to": ("user_id",),
 }
 """The defaults that do not apply to a notification with one of these fields."""
+_EMAIL_FIELDS = {one.encode_name: one.name for one in msgspec.structs.fields(EmailOptions)}
+_EMAIL_COLLECTIONS = {
+    one.encode_name
+    for one in msgspec.structs.fields(EmailOptions)
+    if one.default_factory is not msgspec.NODEFAULT
+}
+"""The email options whose default is empty instead of None. Null stands for their default."""
+
+
+class ParsedItem(NamedTuple):
+    """A notification of a batch, with the defaults.
+
+    `key` is its derived idempotency key: None if it has a `request_id`, or the batch has no key. If its email
+    options were merged with the default ones, `unmerged` is the request with only its own. Stored
+    fingerprints are those of that request.
+    """
+
+    request: NewNotification
+    key: str | None
+    unmerged: NewNotification | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,27 +73,35 @@ class Batch:
     idempotency_key: str | None
     keys: frozenset[str]
 
-    def read(self, index: int) -> tuple[NewNotification, str | None]:
-        """Parse the item at `index` with the batch's defaults; returns it and its derived idempotency key.
-
-        The key is None if the item has a `request_id`, or the batch has no key.
+    def read(self, index: int) -> ParsedItem:
+        """Parse the item at `index` with the batch's defaults.
 
         Raises:
             Unprocessable: it is not valid. The error names fields of the notification.
         """
-        request = read_notification(self._merge_defaults(self.items[index]), subject="notification")
+        item = self.items[index]
+        request = read_notification(self._merge_defaults(item), subject="notification")
         if self.all_or_nothing and self._has_duplicate_key(index):
             raise invalid_field(
                 "$.request_id", "Another notification in this batch has the same `request_id`"
             )
         key = self.idempotency_key if request.request_id is None else None
-        return request, key and f"{key}/{index}"
+        key = key and f"{key}/{index}"
+        if self.email is None or request.email is None or "email" not in item:
+            return ParsedItem(request, key, None)
+        own = {
+            name: getattr(request.email, name)
+            for field, name in _EMAIL_FIELDS.items()
+            if field in item["email"]
+        }
+        email = msgspec.structs.replace(self.email, **own)
+        return ParsedItem(msgspec.structs.replace(request, email=email), key, request)
 
     def has_links(self, index: int) -> bool:
         """Whether the item at `index` has an attachment with a `url`, without the cost of parsing it."""
         try:
-            email = self.items[index].get("email", self.defaults.get("email"))
-            return bool(email) and any(file.get("url") for file in email["attachments"])
+            email = (self.defaults.get("email") or {}) | self.items[index].get("email", {})
+            return any(file.get("url") for file in email["attachments"])
         except KeyError, TypeError, AttributeError:  # `read` explains what is not valid
             return False
 
@@ -127,6 +155,12 @@ class Batch:
             own = item.get(name)
             if common and isinstance(own, dict):
                 merged[name] = {**common, **own}
+        if self.email is not None and isinstance(email := item.get("email"), dict):
+            merged["email"] = {
+                name: value
+                for name, value in email.items()
+                if value is not None or name not in _EMAIL_COLLECTIONS
+            }
         return merged
 
 
