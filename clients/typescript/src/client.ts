@@ -63,8 +63,8 @@ const POLL_SECONDS = [0.1, 0.1, 0.2, 0.4, 0.8];
 const ONCE = { once: true };
 /** The arguments of each method. Those in braces must be objects, because the client reads their fields. */
 const ARGUMENTS: Record<keyof Tidings, string> = {
-  send: "to, template, variables, {options}",
-  sendToFollowers: "topic, template, variables, {options}",
+  send: "to, template, variables, options",
+  sendToFollowers: "topic, template, variables, options",
   sendMany: "notifications, {defaults}",
   read: "id, {options}",
   find: "{filters}",
