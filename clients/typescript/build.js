@@ -9,14 +9,6 @@ const ts = require("typescript");
 const { default: openapiTS, astToString } = require("openapi-typescript");
 
 const description = JSON.parse(readFileSync(process.env.OPENAPI ?? "../../docs/openapi.json", "utf8"));
-const providers = description.components.schemas.DestinationRequest.properties.provider.examples;
-const schema = astToString(await openapiTS(description))
-  // A value whose type is an `interface` fits an index signature only if that has the type `any`.
-  .replace(/\b((?:variables|attributes|sample)\?: {\s+\[key: string\]: )unknown/g, "$1any")
-  .replace(/\b((?:since|until|created_from|created_to)\?: )string/g, "$1Date | string")
-  // Editors suggest the built-in providers. A plain `string` for plug-ins would absorb their names.
-  .replace(/(\bDestinationRequest: {.*?\bprovider: )string/s, `$1"${providers.join('" | "')}" | (string & {})`);
-writeFileSync("src/schema.d.ts", schema);
 
 const keys = {}, uploads = [], bodies = {}, shapes = {};
 for (const [path, methods] of Object.entries(description.paths)) {
@@ -44,6 +36,22 @@ writeFileSync(
 export const BODIES: Record<string, Shape> = JSON.parse(${JSON.stringify(JSON.stringify(bodies))});
 export const SHAPES: Record<string, Shape> = JSON.parse(${JSON.stringify(JSON.stringify(shapes))});\n`,
 );
+
+const providers = description.components.schemas.DestinationRequest.properties.provider.examples;
+const schema = 'import type { Time } from "./values.js";\n' +
+  astToString(await openapiTS(description, { transform: widenTime }))
+    // A value whose type is an `interface` fits an index signature only if that has the type `any`.
+    .replace(/\b((?:variables|attributes|sample)\?: {\s+\[key: string\]: )unknown/g, "$1any")
+    // Editors suggest the built-in providers. A plain `string` for plug-ins would absorb their names.
+    .replace(/(\bDestinationRequest: {.*?\bprovider: )string/s, `$1"${providers.join('" | "')}" | (string & {})`);
+writeFileSync("src/schema.d.ts", schema);
+
+/** The type `Time` for an instant in a request. Notifications and broadcasts are also read, as by `fake.sent`. */
+function widenTime({ format, type }, { path }) {
+  if (format !== "date-time" || /_local\b|\/(Notification|Broadcast)Request\//.test(path)) return;
+  if (!path.includes("/parameters/") && !Object.keys(shapes).some((name) => path.startsWith(`${name}/`))) return;
+  return ts.factory.createTypeReferenceNode(type.includes("null") ? "Time | null" : "Time");
+}
 
 /** A schema without its texts. The schemas that it refers to are added to `shapes`. */
 function shapeOf({ description: _, title: _t, examples: _e, default: _d, format: _f, ...shape }) {

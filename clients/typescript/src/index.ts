@@ -29,3 +29,4 @@ export type { Body, Input, Operation, Query, Result, Schemas } from "./operation
 export { type NewNotification, outboxRequest } from "./outbox.js";
 export type { components, operations, paths } from "./schema.js";
 export type { Erasure, SubscriptionOptions, UserChanges } from "./users.js";
+export type { Time } from "./values.js";

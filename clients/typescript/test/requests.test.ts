@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
+import { outboxRequest } from "tidings-client";
 import { ID, KEY, remote } from "./remote.ts";
 
 const ADA = "ada@example.com";
@@ -21,6 +22,36 @@ test("A call becomes one request with the field names of the API", async () => {
       email: { sender: "shop" },
     },
   ]]);
+});
+
+test("Options among the variables are refused, unless the call has options too", async () => {
+  const { client, asked } = remote();
+  for (const name of ["request_id", "send_at", "send_at_local", "expires_at", "replace_key", "dedupe_key"]) {
+    const variables = { [name]: "value" };
+    const error = { ...INVALID, message: new RegExp(`${name}.*fourth argument`) };
+    await assert.rejects(client.send(ADA, "t", variables), error);
+    await assert.rejects(client.sendToFollowers("issue:1", "t", variables, undefined), error);
+    assert.throws(() => outboxRequest(ADA, "t", variables), error);
+    assert.equal(asked.length, 0);
+  }
+  await client.send(ADA, "t", { expires_at: "Friday" }, {});
+  await client.send(ADA, "t", { expires_at: null });
+  assert.deepEqual(asked.map((one) => one.body), [
+    { to: ADA, template_id: "t", variables: { expires_at: "Friday" } },
+    { to: ADA, template_id: "t", variables: { expires_at: null } },
+  ]);
+});
+
+test("Times of Temporal are sent with their offset, and without the name of their zone", async () => {
+  const { client, asked } = remote();
+  const { ZonedDateTime } = Reflect.get(globalThis, "Temporal");
+  const local = "2027-01-31T09:00:00+01:00";
+  const zoned = ZonedDateTime.from(`${local}[Europe/Berlin][u-ca=hebrew]`);
+  await client.send(ADA, "t", { dates: [zoned] }, { send_at: zoned, expires_at: zoned.toInstant() });
+  const times = { send_at: local, expires_at: "2027-01-31T08:00:00Z" };
+  assert.deepEqual(asked[0]?.body, { to: ADA, template_id: "t", variables: { dates: [local] }, ...times });
+  await client.find({ since: zoned });
+  assert.equal(asked[1]?.line, `GET /v1/notifications?since=${encodeURIComponent(local)}`);
 });
 
 test("Recipients are addresses, ids, people, lists or followers", async () => {

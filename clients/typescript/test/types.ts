@@ -25,6 +25,20 @@ await tidings.sendBroadcast("all", "news", {}, { request_id: "r", send_at: new D
 await tidings.addDestination(17, { provider: "acme.chat", address: "https://chat.example/hook" });
 "google_chat" satisfies Extract<Parameters<typeof tidings.addDestination>[1]["provider"], "google_chat">;
 
+declare const instant: { readonly epochNanoseconds: bigint };
+await tidings.send(ADA, "welcome", {}, { send_at: instant, expires_at: instant, written_at: instant });
+await tidings.sendBroadcast("all", "news", {}, { request_id: "r", send_at: instant });
+await tidings.find({ since: instant });
+await tidings.addDevice(17, { provider: "fcm", token: "t", written_at: instant });
+await tidings.send(ADA, "welcome", order);
+await tidings.send(ADA, "welcome", {} as Record<string, unknown>, undefined);
+await tidings.send(ADA, "welcome", {} as Record<string, string>);
+await tidings.send(ADA, "offer", { expires_at: new Date() }, {});
+
+// @ts-expect-error: options among the variables
+await tidings.send(ADA, "welcome", { request_id: "r" });
+// @ts-expect-error: options among the variables
+await tidings.sendToFollowers("issue:17", "welcome", { name: "Ada", send_at: new Date() });
 // @ts-expect-error: no `request_id`
 await tidings.sendBroadcast("all", { subject: "Hi", text: "Hi" });
 // @ts-expect-error: no recipient
