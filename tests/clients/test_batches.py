@@ -25,7 +25,8 @@ OWN = {"email": {"subject": "Own", "text": "Own"}}
     [
         (NEWS | {"sender": "shop"}, {"email": FILE}, NEWS | {"sender": "shop", "email": FILE}),
         (NEWS | {"email": COPY}, {"sender": "shop"}, NEWS | {"sender": "shop", "email": COPY}),
-        (NEWS | {"email": COPY}, {"email": FILE}, NEWS | {"email": FILE}),
+        (NEWS | {"email": COPY}, {"email": FILE}, NEWS | {"email": COPY | FILE}),
+        (NEWS | {"email": COPY | FILE}, {"email": {"bcc": None}}, NEWS | {"email": FILE}),
         (NEWS | {"email": {"sender": "shop"}}, {"sender": "bank"}, NEWS | {"sender": "bank"}),
         (NEWS | {"sender": "shop"}, {"email": {"sender": "bank"}}, NEWS | {"sender": "bank"}),
         (NEWS | {"email": FILE}, {"email": None}, NEWS),

@@ -14,7 +14,7 @@ from uuid import UUID, uuid4
 import msgspec
 
 from tidings_client.aio import AsyncTidings
-from tidings_client.batches import of_whole_batch
+from tidings_client.batches import merge_item, of_whole_batch
 from tidings_client.calls import Upload, make_call
 from tidings_client.configuration import Target
 from tidings_client.errors import Problem, Refused, Unavailable, invalid_field, missing_category
@@ -222,7 +222,7 @@ class FakeTidings:
         own_only = (f"$.{name}" for name in ("request_id", "dedupe_key") if name in defaults)
         for field in (*own_only, *unknown_fields(defaults)):
             raise invalid_field(field.replace("$", "$.defaults", 1), explain_unknown_field(field))
-        requests = [with_defaults(one, defaults) for one in notifications]
+        requests = [merge_item(one, defaults) for one in notifications]
         if all_or_nothing:
             self._check_together(requests)
         items: list[dict[str, Any]] = []
