@@ -37,9 +37,8 @@ export function checkRecipient({ to, user_id, topic }: Json): void {
 
 /** Throw `Refused` unless a notification has either a template, or content for each of its channels. */
 export function checkContent(notification: Json): void {
-  const { template_id, variables, content, category, confidential, channel, also, fallback } = notification;
+  const { template_id, variables, content, confidential, channel, also, fallback } = notification;
   if (content == null) {
-    if (category != null) reject("$.category", "The template decides the category");
     if (confidential) reject("$.confidential", "This is only for `content`. A template marks its secret variables");
     return;
   }

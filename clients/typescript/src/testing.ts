@@ -380,10 +380,10 @@ function withDefaults(own: Json, defaults: Json): Json {
 
 /** A request with the defaults that decide who can read it, and whether its fallback is sent. */
 function completed(request: Fields): Fields {
-  const { category, confidential, fallback } = request;
+  const { content, category, confidential, fallback } = request;
   return {
     ...request,
-    ...(category === "security" && { confidential: confidential ?? true }),
+    ...(content && category === "security" && { confidential: confidential ?? true }),
     ...(fallback && { fallback: { unless: "reached", ...fallback } }),
   };
 }

@@ -240,6 +240,11 @@ withFake("The fake sends one reminder if a job runs twice", async (fake) => {
   await assert.rejects(tidings.send(ADA, "t", {}, { replace_key: " " }), /replace_key/);
 });
 
+withFake("A template may have its category beside it, which does not make it confidential", async (fake) => {
+  await tidings.send(ADA, "reset", {}, { category: "security" });
+  assert.deepEqual(fake.sent.map((one) => [one.category, one.confidential]), [["security", undefined]]);
+});
+
 withFake("The fake records the defaults of `confidential` and `unless`", async (fake) => {
   const code = { category: "security", subject: "Your code", text: "123456" };
   await tidings.send(ADA, code);
