@@ -35,6 +35,9 @@ class Binder(msgspec.Struct):
         ("2027-01-31 09:00:00 UTC", "2027-01-31T09:00:00+00:00"),
         ("2027-01-31T09:00:00,25Z", "2027-01-31T09:00:00.250000+00:00"),
         ("2027-01-31T09:00:00+01:00", "2027-01-31T09:00:00+01:00"),
+        ("2027-01-31T09:00:00+01:00[Europe/Paris]", "2027-01-31T09:00:00+01:00"),
+        ("2027-01-31T09:00+01:00[+01:00]", "2027-01-31T09:00:00+01:00"),
+        ("2027-01-31T09:00:00.5Z[Etc/GMT-1][u-ca=hebrew]", "2027-01-31T09:00:00.5+00:00"),
     ],
 )
 def test_spellings_of_times(written: str, moment: str) -> None:
@@ -47,6 +50,12 @@ def test_spellings_of_times(written: str, moment: str) -> None:
 @pytest.mark.parametrize("written", ["2027-01-31", "31.01.2027 09:00", "09:00", "2027-01-31T09:00:00+1", ""])
 def test_ambiguous_times_stay_unchanged(written: str) -> None:
     """A date alone, or in an unusual order, is not converted."""
+    assert normalize_input({"at": written}, Sheet) == {"at": written}
+
+
+@pytest.mark.parametrize("written", ["2027-01-31T09:00[Europe/Paris]", "2027-01-31T09:00Z[!Europe/Paris]"])
+def test_zone_suffix_that_matters_stays(written: str) -> None:
+    """A zone is not dropped if the time has no offset, or if the zone is marked as critical."""
     assert normalize_input({"at": written}, Sheet) == {"at": written}
 
 

@@ -13,6 +13,7 @@ from tidings.cli.notifications.options import parse_object, parse_variables
 from tidings.cli.options import EnumChoice, user_option, wanted_options
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.dead_letters import DeadLetterFilter, DeadLetterPatch
+from tidings.kit.formats.time_suffixes import strip_zone_suffix
 from tidings.kit.ids import now
 
 _UNITS = {"s": "seconds", "m": "minutes", "h": "hours", "d": "days"}
@@ -25,7 +26,7 @@ def parse_moment(text: str) -> datetime:
     if ago := _AGO.fullmatch(text):
         return now() - timedelta(**{_UNITS[ago[2]]: int(ago[1])})
     try:
-        return msgspec.convert(text, datetime, strict=False)
+        return msgspec.convert(strip_zone_suffix(text), datetime, strict=False)
     except msgspec.ValidationError:
         raise CannotContinue(f"{text!r} is not a valid time. Write it as {_MOMENT}") from None
 

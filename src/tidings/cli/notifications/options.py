@@ -15,6 +15,7 @@ from tidings.contracts.email import EmailOptions
 from tidings.contracts.notifications import FOLLOWERS, Fallback, NewNotification
 from tidings.contracts.recipients import Recipient, To
 from tidings.contracts.schedules import NewSchedule, RecurringNotification
+from tidings.kit.formats.time_suffixes import strip_zone_suffix
 
 MOMENT = "2027-01-31T09:00:00Z or 2027-01-31T09:00:00+01:00"
 WALL = "2027-01-31T09:00:00"
@@ -176,7 +177,7 @@ def parse_wall(_context: click.Context, option: click.Parameter, text: str | Non
 
 def _parse_time(text: str | None, form: str) -> datetime | None:
     try:
-        return None if text is None else datetime.fromisoformat(text)
+        return None if text is None else datetime.fromisoformat(strip_zone_suffix(text))
     except ValueError:
         raise click.BadParameter(f"{text!r} is not a valid date and time. Write it as {form}.") from None
 

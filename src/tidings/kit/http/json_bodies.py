@@ -19,6 +19,7 @@ from litestar.types import Receive, Scope, Send
 from tidings.kit.errors import Unprocessable, UnsupportedMediaType
 from tidings.kit.formats.surrogates import replace_lone_surrogates
 from tidings.kit.http.problems import field_fault
+from tidings.kit.http.query_parameters import strip_zone_suffixes
 from tidings.kit.http.slashes import restore_slashes
 from tidings.kit.http.spellings import normalize_input
 
@@ -109,6 +110,8 @@ class JsonRequest(Request[Any, Any, State]):
 
     def __init__(self, scope: Scope, receive: Receive = empty_receive, send: Send = empty_send) -> None:
         restore_slashes(scope)
+        if query := scope.get("query_string"):
+            scope["query_string"] = strip_zone_suffixes(query)
         super().__init__(scope, receive, send)
 
     async def json(self) -> Any:  # noqa: ANN401 - as in Litestar

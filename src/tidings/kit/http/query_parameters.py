@@ -1,19 +1,34 @@
-"""Rejects unknown query parameters.
+"""Normalises the times in a query, and rejects unknown parameters.
 
 Otherwise a mistyped filter would match more than intended.
 """
 
+import re
 from functools import cache
 from typing import Any, Final
+from urllib.parse import quote, unquote_plus
 
 from litestar import Request
 from litestar.handlers import BaseRouteHandler
 from litestar.routes import HTTPRoute
 
 from tidings.kit.errors import FieldFault, Unprocessable
+from tidings.kit.formats.time_suffixes import strip_zone_suffix
 
 REMOVED_PARAMETERS: Final = "removed_parameters"
 """The key in a route's `opt` for parameters that it once had, each with what to do instead."""
+_TIME_PARAMETER: Final = re.compile(r"(?<![^&])(since|until|created_from|created_to)=([^&]*+)")
+"""Only these are times. Another parameter, such as a `request_id`, may only look like one."""
+
+
+def strip_zone_suffixes(query: bytes) -> bytes:
+    """A query string whose times have no suffixes of RFC 9557, which msgspec does not read."""
+    if b"]" not in query and b"%5d" not in query.lower():
+        return query
+    return _TIME_PARAMETER.sub(
+        lambda found: f"{found[1]}={quote(strip_zone_suffix(unquote_plus(found[2])))}",
+        query.decode("latin-1"),
+    ).encode("latin-1")
 
 
 async def refuse_unknown_parameters(request: Request[Any, Any, Any]) -> None:

@@ -15,6 +15,7 @@ from typing import Any
 from msgspec import ValidationError, inspect, json
 
 from tidings.kit.formats.language_tags import normalize_tag
+from tidings.kit.formats.time_suffixes import strip_zone_suffix
 
 Normalizer = Callable[[Any], Any]
 
@@ -61,8 +62,8 @@ SPELLINGS: Mapping[str, Normalizer] = {
 
 
 def _normalize_time(text: str) -> str:
-    """Convert ISO 8601 without seconds, and the output of `date`, to RFC 3339, with or without an offset."""
-    found = _TIME.fullmatch(text)
+    """Convert ISO 8601 without seconds, RFC 9557 and the output of `date` to RFC 3339. No offset is added."""
+    found = _TIME.fullmatch(strip_zone_suffix(text))
     if found is None:
         return text
     day, minute, second, fraction, utc, hours, minutes = found.groups()

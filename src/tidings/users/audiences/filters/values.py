@@ -16,6 +16,7 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import ExternalId
 from tidings.kit.formats.language_tags import equivalent_tags
+from tidings.kit.formats.time_suffixes import strip_zone_suffix
 from tidings.kit.formats.wall_clock import zone_named
 from tidings.kit.http.spellings import normalize_input
 from tidings.kit.ids import uuid_of
@@ -189,7 +190,7 @@ def _parse_time(written: Json, operator: Operator) -> datetime:
         if _DATE.fullmatch(written):
             day = datetime.combine(date.fromisoformat(written), time(), UTC)
             return day + timedelta(days=1, microseconds=-1) if operator is Operator.MORE else day
-        moment = datetime.fromisoformat(written)
+        moment = datetime.fromisoformat(strip_zone_suffix(written))
         _require(moment.tzinfo, message)
         return moment.astimezone(UTC)
     except (ValueError, OverflowError) as error:
