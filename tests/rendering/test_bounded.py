@@ -138,6 +138,18 @@ async def test_recipients_of_a_broadcast_get_their_own_links(
         assert email.text == f"Tea: https://example.com/{reader}"
 
 
+@pytest.mark.parametrize(
+    "source", ["{{ at|date }}", "{{ [at]|map('date')|first }}", "{% filter date %}{{ at }}{% endfilter %}"]
+)
+async def test_readers_in_different_zones(renderer: BoundedRenderer, make_email: Make, source: str) -> None:
+    """A message with a date is not shared across time zones, although its template names no zone."""
+    template = make_email(text=source)
+    for zone, day in (("America/Los_Angeles", 3), ("Australia/Sydney", 4), ("America/Los_Angeles", 3)):
+        extra = {"recipient_time_zone": zone}
+        email = await renderer.render(RenderedEmail, template, {"at": "2027-03-04T02:30:00Z"}, (), extra)
+        assert email.text == f"Mar {day}, 2027"
+
+
 async def test_equal_values_of_different_types(renderer: BoundedRenderer, make_email: Make) -> None:
     """A message is not reused for values that Python considers equal, but that are written differently."""
     template, written = make_email(text="{{ value }}"), []

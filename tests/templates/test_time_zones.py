@@ -32,8 +32,8 @@ async def test_time_without_a_zone_is_refused(templates, template_id, email, tag
 @pytest.mark.parametrize(
     ("tag", "shown"),
     [
-        ('{{ at|time("HH:mm", none) }}', "19:00"),
-        ('{{ at|datetime("HH:mm", zone=none) }}', "19:00"),
+        ('{{ at|time("HH:mm", none) }}', "19:00 UTC+2"),
+        ('{{ at|datetime("HH:mm", zone=none) }}', "19:00 UTC+2"),
         ('{{ at|time("HH:mm", "Europe/London") }}', "18:00"),
         ("""{{ at|datetime("d 'th'") }}""", "1 th"),
         ('{{ at|date("d") }}{# {{ at|time }} #} {{ "at|time" }}', "1 at|time"),
@@ -46,6 +46,30 @@ async def test_time_with_a_zone_and_date_without_one(templates, template_id, ema
     rendered = await templates.post(f"/templates/{template_id}/render", json={"variables": AT})
 
     assert rendered.json()["email"]["subject"] == shown
+
+
+@pytest.mark.parametrize(
+    ("pattern", "meant"),
+    [("DD.MM.YYYY", "dd.MM.yyyy"), ("MMMM d, YYYY", "MMMM d, yyyy"), ("DD", "dd"), ("MMMM Do", "MMMM d")],
+)
+async def test_day_of_the_year_is_refused(templates, template_id, email, pattern, meant):
+    """The error for a version or a draft names the line, and a pattern that can be published."""
+    for target in ("", "/draft"):
+        path = f"/templates/{template_id}{target}"
+        refused = await templates.put(path, json=email(text=f'Hello\n{{{{ at|date("{pattern}") }}}}'))
+
+        assert (refused.status_code, refused.json()["code"]) == (422, "template_does_not_compile")
+        (error,) = refused.json()["errors"]
+        assert error["field"] == "$.content.en.email.text"
+        assert "line 2" in error["message"]
+        assert error["message"].endswith(f"Write {meant}")
+        assert (await templates.put(path, json=email(text=f'{{{{ at|date("{meant}") }}}}'))).is_success
+
+
+async def test_week_and_day_of_the_year_on_purpose(templates, template_id, email):
+    """The week's year can stand beside a week, and the day of the year beside a year."""
+    body = email("""{{ at|date("YYYY-'W'ww") }} {{ at|date("y-DDD") }}""")
+    assert (await templates.put(f"/templates/{template_id}", json=body)).is_success
 
 
 async def test_time_in_a_partial(templates, template_id, email):
@@ -78,7 +102,7 @@ async def test_published_time_without_a_zone(templates, templates_database, temp
 
     rendered = await templates.post(f"{path}/render", json={"variables": AT, "version": 3})
 
-    assert rendered.json()["email"]["subject"] == "19:00"
+    assert rendered.json()["email"]["subject"] == "19:00 UTC+2"
     assert await is_listed()
     await templates.put(path, json=zoned)
     assert not await is_listed()

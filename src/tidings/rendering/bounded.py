@@ -1,6 +1,7 @@
 """Renders templates without blocking or killing a service: heavy ones run in a process with limits."""
 
 import asyncio
+import re
 from collections import OrderedDict
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
@@ -17,10 +18,12 @@ from tidings.kit.concurrency.fair_queuing import FairSemaphore
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
 from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 from tidings.kit.telemetry.outages import log_outage
+from tidings.rendering.engine.times import RECIPIENT_ZONE
 from tidings.rendering.faults import Fault, RenderError
 from tidings.rendering.lint.source import PROVIDED
 from tidings.rendering.plaintext.conversion import text_from_rendered_html
 from tidings.rendering.renderer import Renderer
+from tidings.rendering.syntax.tags import tag_contents
 from tidings.rendering.trials import ProvidedUses, Trial, find_faults, find_provided_uses, needs_user
 from tidings.rendering.weight import NEVER, max_light_bytes
 
@@ -34,7 +37,8 @@ KEPT_SECONDS = 10
 """Messages may contain personal data and secrets, so they are not kept for longer."""
 SHORT_HTML = 8_000
 """Number of characters whose text form takes at most 25 ms."""
-
+_TIME_FILTER = re.compile(r"\b(?:date|time|datetime)\b")
+"""The name alone, because `map` and the tag `filter` apply a filter without a `|`."""
 
 _encode = msgspec.json.Encoder().encode
 
@@ -45,11 +49,12 @@ class _RenderProfile:
 
     With variables of up to `max_light_bytes`, it is cheap enough for this process. It `is_personal` if it
     uses variables that Tidings adds for each recipient, such as `unsubscribe_url`. Otherwise, recipients with
-    the same variables get the same message.
+    the same variables get the same message, provided that they share a time zone if it `may_show_times`.
     """
 
     max_light_bytes: int
     is_personal: bool
+    may_show_times: bool
     provided_uses: ProvidedUses
 
 
@@ -84,8 +89,9 @@ class BoundedRenderer:
         if len(values) <= profile.max_light_bytes:
             if profile.is_personal:
                 return self._renderer.render(kind, template, variables, locales, extra)
+            zone = extra.get(RECIPIENT_ZONE) if profile.may_show_times else None
             # Python considers 1 and true equal, but their JSON differs.
-            key = (kind, template.id, template.version, *locales, values)
+            key = (kind, template.id, template.version, zone, *locales, values)
             if key not in self._latest:
                 self._keep_briefly(key, self._renderer.render(kind, template, variables, locales, extra))
             return cast("M | None", self._latest[key])
@@ -178,6 +184,7 @@ def _profile_template(template: CompiledTemplate, channel: Channel) -> _RenderPr
     return _RenderProfile(
         max_light_bytes=NEVER if text_late else min(map(max_light_bytes, sources), default=0),
         is_personal=any(name in piece for name in PROVIDED for piece in pieces),
+        may_show_times=any(_TIME_FILTER.search(tag) for piece in pieces for _, tag in tag_contents(piece)),
         provided_uses=find_provided_uses(template, channel),
     )
 

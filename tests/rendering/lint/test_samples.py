@@ -59,3 +59,8 @@ def test_sample_values_have_the_type_that_the_template_expects(source, sample):
 def test_sources_that_do_not_compile_get_no_sample_values():
     """Tags that are never closed cost no more than their length: sources may still be being written."""
     assert reader("{{ a " * 400_000).sample({"b": 1}) == {"b": 1}
+
+
+def test_day_with_its_hour():
+    """A value whose day is shown before its hour gets an example with a time of day."""
+    assert reader('{{ at|date }}, {{ at|time("short", "UTC") }}').sample({}) == {"at": "2026-03-16T18:00:00Z"}

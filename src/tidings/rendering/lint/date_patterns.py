@@ -37,8 +37,16 @@ class MistakenPattern:
     why: str
     instead: str
 
+    @property
+    def is_refused(self) -> bool:
+        """Whether it prints the day of the year or the week's year by mistake.
+
+        Those look right on some days, so an author's test does not show the mistake.
+        """
+        return _count_year_fields(self.pattern) > _count_year_fields(self.instead)
+
     def describe(self) -> str:
-        """The mistake and its correction, to follow "has" in a warning."""
+        """The mistake and its correction, to follow "has" in a message."""
         return f"the date pattern {self.pattern}: {self.why}. Write {self.instead}"
 
 
@@ -50,6 +58,16 @@ def mistaken_patterns(source: str) -> Iterator[MistakenPattern]:
     for pattern in dict.fromkeys(patterns):
         if found := _check_date_pattern(pattern):
             yield found
+
+
+def find_refused_pattern(source: str) -> tuple[int, MistakenPattern] | None:
+    """The first date pattern of a source that cannot be published, after its line."""
+    for begin, code in tag_contents(source):
+        for found in _FILTER.finditer(code):
+            mistaken = _check_date_pattern(found["pattern"][1:-1])
+            if mistaken and mistaken.is_refused:
+                return source.count("\n", 0, begin) + 1, mistaken
+    return None
 
 
 def fix_date_patterns(source: str) -> str:
@@ -93,6 +111,12 @@ def _check_date_pattern(pattern: str) -> MistakenPattern | None:
     return MistakenPattern(pattern, "; ".join(dict.fromkeys(reasons)), "".join(written)) if reasons else None
 
 
+def _count_year_fields(pattern: str) -> int:
+    """The number of letters that stand for the day of the year or the week's year."""
+    unquoted = "".join(piece for piece in _PIECES.findall(pattern) if not piece.startswith("'"))
+    return unquoted.count("D") + unquoted.count("Y")
+
+
 def _split_fields(piece: str) -> list[str]:
     """Split a pattern into its fields: `yyyyMMdd` has three. Words, quoted text and signs stay whole."""
     if _is_word(piece) or not piece[0].isalpha():
@@ -119,7 +143,7 @@ def _suggest_field(fields: Sequence[str], at: int) -> tuple[str, str]:
         case "Y" if "w" not in letters:
             why = f"{field} is the year that the week belongs to, not the date"
             meant = "y" * length
-        case "D" if not {"M", "L", "m"}.isdisjoint(letters):
+        case "D" if field == "DD" or fields == ["D"] or not set("MLmdE").isdisjoint(letters):
             why = f"{field} is the day of the year"
             meant = "d" * min(length, 2)
         case "d" if length > 2:  # noqa: PLR2004 - a day has two digits

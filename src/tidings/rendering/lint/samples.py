@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
-from tidings.rendering.syntax.expressions import ITEM, NUMBER, VALUE, Path, VariableUse
+from tidings.rendering.syntax.expressions import ITEM, NUMBER, TIME, VALUE, Path, VariableUse
 
 _BY_NAME: Final = (
     (re.compile(r"e?mail"), "ada@example.com"),
@@ -30,8 +30,9 @@ def build_sample(
     examples: dict[Path, Any] = {(name,): None for name in lacking}
     for use in uses:
         known = examples.get(use.path, True)
-        # A tested value may also be printed, and a printed value may have a type elsewhere.
-        if known is True or (known is None and use.example is not True):
+        # A tested value may also be printed, and a printed value may have a type elsewhere. A date
+        # may also be shown with its hour.
+        if known is True or (known is None and use.example is not True) or use.example == TIME:
             examples[use.path] = use.example
     generated = _nest_examples({path: _choose_example(path, one) for path, one in examples.items()})
     filled: dict[str, Any] = _merge_with_given(generated, given)

@@ -14,7 +14,7 @@ from tidings.contracts.templates import MUTE_URL, CompiledTemplate
 from tidings.rendering.engine.operators import lines_without_coercion
 from tidings.rendering.engine.sandbox import Engine, EngineError
 from tidings.rendering.faults import Fault, name_part
-from tidings.rendering.lint.date_patterns import mistaken_patterns
+from tidings.rendering.lint.date_patterns import find_refused_pattern, mistaken_patterns
 from tidings.rendering.lint.empty_links import describe_empty_links
 from tidings.rendering.lint.merge_tags import find_merge_tags
 from tidings.rendering.lint.mistakes import (
@@ -27,7 +27,7 @@ from tidings.rendering.lint.mistakes import (
 from tidings.rendering.lint.samples import build_sample
 from tidings.rendering.lint.sums import line_of_ambiguous_sum
 from tidings.rendering.lint.unencoded_emails import has_unencoded_email
-from tidings.rendering.lint.unnamed_zones import line_of_unnamed_zone, line_of_unzoned_time
+from tidings.rendering.lint.unzoned_times import line_of_unzoned_time
 from tidings.rendering.lint.usage import find_variable_uses
 from tidings.rendering.syntax.expressions import ITEM, VALUE, Path, VariableUse
 from tidings.rendering.syntax.tags import normalize_source
@@ -151,16 +151,23 @@ class TemplateReader:
     def unzoned_times(self) -> list[Fault]:
         """Find fields and partials that show a time of day without the argument for its time zone.
 
-        The sources must compile. A partial's fault has the path of the first field that can load it.
+        The sources must compile.
         """
-        places = [(one.path, f"{one.channel}.{one.name} ({one.locale})", one.source) for one in self._fields]
-        if self._partials:
-            path, place, _ = next((one for one in places if uses_partials(one[2])), places[0])
-            places += [(path, f"{place}, partial {name}", text) for name, text in self._partials.items()]
         return [
             Fault(path=path, message=f"{place}, line {line}: {_NO_ZONE}")
-            for path, place, source in places
+            for path, place, source in self._list_places()
             if (line := line_of_unzoned_time(source))
+        ]
+
+    def wrong_date_patterns(self) -> list[Fault]:
+        """Find fields and partials that print the day of the year or the week's year by mistake.
+
+        The sources must compile.
+        """
+        return [
+            Fault(path=path, message=f"{place}, line {found[0]}: it has {found[1].describe()}")
+            for path, place, source in self._list_places()
+            if (found := find_refused_pattern(source))
         ]
 
     def used_variables(self, source: str | None = None) -> set[str]:
@@ -222,8 +229,8 @@ class TemplateReader:
         """Warn about template text that may not render as its author expects.
 
         This covers the syntax of other services or libraries, expressions that are too complex for automatic
-        type conversion, a `+` that could add or concatenate, links that cannot work, and times without
-        their zone. `locales` limits the check to one locale for each channel.
+        type conversion, a `+` that could add or concatenate, and links that cannot work. `locales` limits
+        the check to one locale for each channel.
         """
         for field in self._fields:
             if field.is_generated or (locales is not None and locales.get(field.channel) != field.locale):
@@ -248,21 +255,17 @@ class TemplateReader:
                     "quotation marks. To join, write `a ~ b`"
                 )
                 yield RenderWarning(code="not_compiled", field=field.path, message=message)
-            if line := line_of_unnamed_zone(field.source, self._sources_of_message(field)):
-                message = (
-                    f"line {line} of {part} shows a time in `recipient_time_zone` "
-                    "without naming the zone. A user's zone can be unknown or outdated, so the hour can "
-                    'mislead. Add `{{ at|time("zzzz", recipient_time_zone) }}`, with your variable for `at`. '
-                    'For an event at a place, use the zone of that place instead, such as "Europe/London"'
-                )
-                yield RenderWarning(code="unnamed_time_zone", field=field.path, message=message)
 
-    def _sources_of_message(self, field: _Field) -> Iterator[str]:
-        """The sources that a recipient reads together with a field, including its own."""
-        yield from self._partials.values()
-        for other in self._fields:
-            if (other.locale, other.channel) == (field.locale, field.channel):
-                yield other.source
+    def _list_places(self) -> list[tuple[str, str, str]]:
+        """The path, the name in messages and the source of each field and partial.
+
+        A partial has the path of the first field that can load it.
+        """
+        places = [(one.path, f"{one.channel}.{one.name} ({one.locale})", one.source) for one in self._fields]
+        if self._partials:
+            path, place, _ = next((one for one in places if uses_partials(one[2])), places[0])
+            places += [(path, f"{place}, partial {name}", text) for name, text in self._partials.items()]
+        return places
 
     def _all_variable_uses(self) -> Iterator[VariableUse]:
         for source in (*(field.source for field in self._fields), *self._partials.values()):

@@ -103,7 +103,10 @@ def compile_content(content: TemplateContent, partials: Mapping[str, str]) -> Co
     imported = {name: compiler.expansion.used[name] for name in compiler.expansion.imported}
     reader = TemplateReader(forms, imported)
     used = {name: parts[name] for name in sorted(compiler.expansion.used)}
-    if faults := compiler.faults or reader.faults() or TemplateReader(sources, used).unzoned_times():
+    if faults := compiler.faults or reader.faults():
+        return faults
+    written = TemplateReader(sources, used)
+    if faults := [*written.unzoned_times(), *written.wrong_date_patterns()]:
         return faults
     return Compiled(
         forms=forms,
