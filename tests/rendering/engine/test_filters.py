@@ -60,6 +60,7 @@ def shown(make_template: Make, expression: str, value: object, locale: str) -> s
         ("v|currency('EUR', minor=true)", 19.99 * 100, "en", "€19.99"),
         ("v|currency('JPY', minor=true)", 4500, "en", "¥4,500"),
         ("v|currency('KWD', minor=true)", "-4500", "en", "-KWD4.500"),
+        ("v|currency('isk', minor=true)", 500000, "en", "ISK5,000"),
         ("v|currency('RSD', minor=true)", 4500, "en", "RSD45"),
         ("v|currency('EUR', minor=false)", 4500, "en", "€4,500.00"),
         ("v|upper", "minijinja's own", "en", "MINIJINJA'S OWN"),
