@@ -11,10 +11,11 @@ from typing import Final
 from tidings.contracts.contents import LocalContent, LocalForms
 from tidings.templates.compiling.content import prepared_source
 from tidings.templates.compiling.expansion import Expansion, ExpansionError
-from tidings.templates.compiling.markdown.translation import MarkdownError, translate_markdown
+from tidings.templates.compiling.markdown.translation import EndTagError, MarkdownError, translate_markdown
 
 _TABLE: Final = re.compile(r"<thead\b(?:(?!<thead\b|</table>).)*+</table>", re.DOTALL)
-_MARKUP_OR_SPACE: Final = re.compile(r"<[^<>]*+>|\s++")
+_MARKUP_OR_SPACE: Final = re.compile(r"<[^<>]*+>|&lt;/?br *+/?&gt;|\s++", re.IGNORECASE)
+"""A stored version can have `<br>` as text, where a new one has a line break."""
 
 
 def has_lost_cells(
@@ -28,6 +29,8 @@ def has_lost_cells(
             continue
         try:
             html = expansion.expand(translate_markdown(prepared_source(local.email.markdown, markup=False)))
+        except EndTagError:  # there is no translation to compare with
+            continue
         except MarkdownError, ExpansionError:
             return True
         shown = _strip_markup(stored.html or "")

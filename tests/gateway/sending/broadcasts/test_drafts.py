@@ -150,6 +150,15 @@ async def test_bad_requests_change_nothing(ada):
     assert refusal(await ada.ask("GET", f"{path}/template")) == (404, "unknown_template")
 
 
+async def test_html_in_markdown_is_refused(ada):
+    """The text of a broadcast is compiled like that of a template."""
+    draft = await ada.published()
+    body = {"source": source(None, markdown="<td>Tea</td>")}
+    refused = await ada.ask("POST", f"{PATH}/{draft['id']}/publish", body)
+    assert refusal(refused) == (422, "template_does_not_compile")
+    assert "</td>" in refused.json()["detail"]
+
+
 async def test_preview_needs_no_scope_of_templates(ada, new_writer):
     """A writer renders unsaved text and earlier versions. A reader cannot render text of their own."""
     draft = await ada.published()

@@ -4,7 +4,8 @@ The parser sees a word in place of each tag, so values are never read as Markdow
 line, so that an error about the HTML names the line of the Markdown.
 
 HTML in the source is text, because writers type `<your name>` more often than elements, and one open
-element would break the layout.
+element would break the layout. Only `<br>` and end tags are certainly meant as HTML. The first is a line
+break, and the others are refused.
 """
 
 import re
@@ -14,6 +15,7 @@ from typing import Final
 
 from markdown_it import MarkdownIt
 from markdown_it.rules_block import StateBlock
+from markdown_it.rules_inline import StateInline
 from markdown_it.token import Token
 
 from tidings.rendering.syntax.markup import VOID, scan_markup
@@ -51,18 +53,23 @@ _LANGUAGE: Final = re.compile(r"[\w+#.-]*+", re.ASCII)
 _EMPHASIS: Final = re.compile(r"[*_]")
 _LONG_ADDRESS: Final = re.compile(r">(?:https?://|www\.)[^\s<]{20}", re.IGNORECASE)
 """The start of a link's label that is too wide for a column on a phone."""
+_BREAK_OR_END_TAG: Final = re.compile(r"(?P<br></?br *+/?> *+)|</[a-z][a-z\d-]*+ *+>", re.IGNORECASE)
 
 
 class MarkdownError(ValueError):
     """The source cannot become an email. The message begins with the line, where that is known."""
 
 
+class EndTagError(MarkdownError):
+    """The source has an HTML element, whose tags the readers would see."""
+
+
 def translate_markdown(source: str) -> str:
     """The HTML for a source whose tags compile. HTML in the source is text, and comments are left out.
 
     Raises:
-        MarkdownError: a statement stands where it cannot work, a row has too many cells, or the result is
-            too long.
+        MarkdownError: a statement stands where it cannot work, a row has too many cells, there is an end
+            tag outside code, or the result is too long.
     """
     html = _Translator(source).html()
     _check_statements(html)
@@ -111,6 +118,7 @@ class _Translator:
         parser = _Parser("js-default", {"maxNesting": MAX_DEPTH}).disable(_SURPRISING)
         ends = ["paragraph", "blockquote"]
         parser.block.ruler.before("table", "statements", self._read_statements, {"alt": ends})
+        parser.inline.ruler.after("autolink", "html_tag", _read_html_tag)
         texts = [line.text for line in lines]
         # A definition counts everywhere, so one that depends on a condition would give others its link.
         return parse_with_references(parser, "\n".join(texts), self._find_enclosed_lines(texts))
@@ -234,6 +242,12 @@ class _Translator:
         if token.type in {"softbreak", "hardbreak"}:
             self._line += 1
             return "<br>\n"
+        if token.type == "end_tag":
+            raise EndTagError(
+                f"line {self._line + 1}: readers would see {token.content}, because HTML in Markdown is "
+                "text. Write Markdown instead, or put the HTML into a partial and include that. "
+                f"To show the tag, write \\{token.content}"
+            )
         if token.type == "code_inline":
             return f"<code>{_escape_text(token.content)}</code>"
         if token.type == "image":
@@ -256,6 +270,21 @@ class _Translator:
         self._length += len(html)
         check_length(self._length)
         return html
+
+
+def _read_html_tag(state: StateInline, silent: bool) -> bool:  # noqa: FBT001 - the library's signature
+    """The parser's rule for `<br>` and end tags. It does not run in code, or after a backslash."""
+    found = _BREAK_OR_END_TAG.match(state.src, state.pos, state.posMax)
+    if not found:
+        return False
+    state.pos = found.end()
+    if silent:
+        return True
+    if not found["br"]:
+        state.push("end_tag", "", 0).content = found[0]
+    elif not state.src.startswith("\n", state.pos):  # the end of a line is a break already
+        state.push("break_tag", "br", 0).content = " "  # for the description of a picture
+    return True
 
 
 def _escape_text(text: str) -> str:
