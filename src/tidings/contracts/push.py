@@ -1,5 +1,6 @@
 """The push channel, and its content: in templates, in requests, on the broker, and as it is sent."""
 
+import json
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
@@ -17,13 +18,16 @@ from tidings.contracts.results import Reaction
 
 _RESERVED_DATA = re.compile(r"from|message_type|(google|gcm)\..*", re.DOTALL)
 _HEXADECIMAL = re.compile(r"[0-9A-Fa-f-]{32,}")
-_DATA = "data."
+DATA_PREFIX: Final = "data."
+"""What stands before a key of `data` in the name of its field."""
 _PLAIN = ("image", "link", "badge", "collapse_key")
 _BADGE_DIGITS = 9
 _MAY_BE_EMPTY = frozenset({"image", "badge", "collapse_key"})
 """Fields that do not change the visible text."""
 _LARGEST_BYTES = 4_096
 """The highest size that FCM and APNs accept for a push notification, as JSON."""
+
+_DataValue = str | bool | int | float | list[Any] | dict[str, Any]
 
 AndroidChannel = Annotated[
     str,
@@ -87,7 +91,7 @@ class PushContent(Incoming, frozen=True, kw_only=True):
     def faults(self) -> Iterator[tuple[str, str]]:
         """Invalid combinations of fields: the field (empty for the whole content) and a message."""
         for name in reserved_data(self.data):
-            yield f".{_DATA}{name}", f"has data named `{name}`, which FCM reserves. Rename it"
+            yield f".{DATA_PREFIX}{name}", f"has data named `{name}`, which FCM reserves. Rename it"
 
     def compiled(self, sources: Mapping[str, str]) -> PushForm:
         """The compiled content with these sources, which is rendered for each recipient."""
@@ -176,7 +180,8 @@ class RenderedPush(RenderedCard, frozen=True, kw_only=True):
 class InlinePush(InlineCard, frozen=True, kw_only=True, omit_defaults=True):
     """A push notification that is sent unchanged.
 
-    A device shows only the newest of several notifications with the same `collapse_key`.
+    A device shows only the newest of several notifications with the same `collapse_key`. Your app gets the
+    values of `data` as texts: other values are written as JSON.
     """
 
     image: Line | None = None
@@ -184,15 +189,18 @@ class InlinePush(InlineCard, frozen=True, kw_only=True, omit_defaults=True):
     badge: Annotated[int, Meta(ge=0, le=999_999_999)] | None = None
     collapse_key: Line | None = None
     actions: Annotated[list[PushAction], Meta(max_length=3)] = []
-    data: Annotated[dict[str, str], Meta(max_length=100)] = {}
+    data: Annotated[dict[str, _DataValue], Meta(max_length=100)] = {}
     manner: PushManner = PushManner()
+
+    def __post_init__(self) -> None:
+        structs.force_setattr(self, "data", {name: data_text(value) for name, value in self.data.items()})
 
     def faults(self) -> Iterator[tuple[str, str]]:
         """Reasons why it cannot be sent: the field (empty for the whole content) and a message."""
         if not (self.title + self.body).strip():
             yield ".title", "The title and the body are empty"
         for name in reserved_data(self.data):
-            yield f".{_DATA}{name}", "FCM reserves this name. Rename it"
+            yield f".{DATA_PREFIX}{name}", "FCM reserves this name. Rename it"
 
     def rendered(self) -> RenderedPush:
         """The same content in the format for workers."""
@@ -236,6 +244,11 @@ class TicketReport(msgspec.Struct, frozen=True, kw_only=True):
     pushes: list[TakenPush]
 
 
+def data_text(value: object) -> str:
+    """A value of `data` as providers take it: a text stays as it is, and any other value becomes JSON."""
+    return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+
+
 def reserved_data(names: Iterable[str]) -> list[str]:
     """The names of data that FCM rejects: `from`, `message_type`, `google.…` and `gcm.…`.
 
@@ -247,14 +260,14 @@ def reserved_data(names: Iterable[str]) -> list[str]:
 def _flatten_fields(source: PushContent | PushForm) -> dict[str, str]:
     """Data is named `data.<key>`."""
     plain = {name: getattr(source, name) for name in _PLAIN}
-    return card_fields(source, plain | {_DATA + key: text for key, text in source.data.items()})
+    return card_fields(source, plain | {DATA_PREFIX + key: text for key, text in source.data.items()})
 
 
 def _from_fields(source: PushContent | PushForm, texts: Mapping[str, str]) -> dict[str, Any]:
     """A copy of `source` with these texts in its fields."""
     plain = {name: texts.get(name) for name in _PLAIN}
     actions = buttons_with(source.actions, texts)
-    data = {name: texts[_DATA + name] for name in source.data}
+    data = {name: texts[DATA_PREFIX + name] for name in source.data}
     return {"title": texts["title"], "body": texts["body"], **plain, "actions": actions, "data": data}
 
 
