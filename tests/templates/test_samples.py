@@ -18,6 +18,7 @@ def body(text, **more):
     [
         ("{{ order.totl }}", "$.sample.order.totl"),
         ("{{ order.total|currency('euro') }}", "$.content.de.email.text"),
+        ("{{ order }}", "$.content.de.email.text"),
     ],
 )
 async def test_every_way_to_publish_renders_the_sample(templates, template_id, fresh_id, text, field):

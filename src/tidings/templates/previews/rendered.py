@@ -102,7 +102,7 @@ def preview(
     contents: dict[Channel, Any] = {}
     for channel, kind in RENDERED.items():
         try:
-            content = renderer.render(kind, template, values, [locale], PLACEHOLDERS)
+            content = renderer.render(kind, template, values, [locale], PLACEHOLDERS, strict=True)
         except RenderError as error:
             faults += error.faults
         else:
@@ -133,7 +133,7 @@ def preview_email(
     _require_valid_variables(template, variables)
     values = with_provided(template, {**provided, **variables})
     try:
-        email = Renderer().render(RenderedEmail, template, values, [locale], PLACEHOLDERS)
+        email = Renderer().render(RenderedEmail, template, values, [locale], PLACEHOLDERS, strict=True)
     except RenderError as error:
         raise _build_render_error(template, error.faults) from error
     if email is None:

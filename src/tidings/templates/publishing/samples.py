@@ -52,6 +52,6 @@ def _find_render_faults(template: CompiledTemplate, sample: Mapping[str, Any]) -
     renderer = Renderer()
     for locale, channel, _ in iter_forms(template.forms):
         try:
-            renderer.render(RENDERED[channel], template, values, [locale], PLACEHOLDERS)
+            renderer.render(RENDERED[channel], template, values, [locale], PLACEHOLDERS, strict=True)
         except RenderError as error:
             yield from error.faults
