@@ -88,6 +88,9 @@ def test_requests_are_sent_as_before(tmp_path_factory, templates):
                 is_corrected = "|urlencode" in str(written) and "undefined" in str(sent)
                 # A list in a loop is required, even behind a test of one of its items.
                 is_corrected |= template is published and sent == ["items"] and "items[0]" in str(written)
+                if "is an object" in str(sent):  # a new request is refused, but a waiting one goes out
+                    assert "{" in (email.html or email.text)
+                    sent = Renderer().render(RenderedEmail, template, PROVIDED | values, (), LINKS)
                 assert sent == email or is_corrected, f"{written} with {values}"
                 compared += sent == email
     assert compared > 10 * templates

@@ -68,6 +68,8 @@ class DeliveryMessage(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=F
     """Set if the account's present address replaces `address`, once the notification has had to wait."""
     guest_name: str | msgspec.UnsetType = msgspec.UNSET
     """The name that the request gave a guest. It replaces the stored one, which other requests may change."""
+    renders_strictly: bool | msgspec.UnsetType = msgspec.UNSET
+    """Set if it fails instead of printing an object, or a path as a link. Older messages go out anyway."""
     topic: str | None = None
     actor_id: str | None = None
     """The user who caused it."""

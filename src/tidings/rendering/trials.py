@@ -55,12 +55,17 @@ class ProvidedUses(NamedTuple):
 
 
 class Trial(NamedTuple):
-    """The values of a notification on one channel. `sender` is the variable of that name, if it is known."""
+    """The values of a notification on one channel. `sender` is the variable of that name, if it is known.
+
+    `strict` is that of `Renderer.render`. With `lacks_name`, only a recipient without a name is tried.
+    """
 
     channel: Channel
     variables: Mapping[str, Any]
     locale: str | None = None
     sender: Mapping[str, Any] | None = None
+    strict: bool = True
+    lacks_name: bool = False
 
 
 def list_missing(
@@ -109,9 +114,10 @@ def find_faults(
     """
     faults: Sequence[Fault] = ()
     for provided, links in _list_stand_ins(template, uses, trial):
+        values = {**provided, **trial.variables}
         try:
             renderer.render(
-                RENDERED[trial.channel], template, {**provided, **trial.variables}, [trial.locale], links
+                RENDERED[trial.channel], template, values, [trial.locale], links, strict=trial.strict
             )
         except ResultTooLong:
             return ()
@@ -150,11 +156,12 @@ def _looks_inside(code: str) -> bool:
 def _list_stand_ins(
     template: CompiledTemplate, uses: ProvidedUses, trial: Trial
 ) -> Iterator[tuple[dict[str, Any], Mapping[str, str]]]:
-    """Each combination of provided values that a worker may render with. The first one has no nulls."""
+    """Each combination of provided values that a worker may render with. The fewest nulls come first."""
     sender = trial.sender or stand_in_sender(Brand())
     addresses = [{"email": _ADDRESS}] if trial.channel is Channel.EMAIL else [{"email": _ADDRESS}, {}]
+    person_names = [None] if trial.lacks_name else [_NAME, None]
     choices: dict[str, list[Any]] = {
-        "person": [{"name": name, **address} for name in (_NAME, None) for address in addresses],
+        "person": [{"name": name, **address} for name in person_names for address in addresses],
         "actor": [{"name": _NAME}, None],
         "actors": [[]],
         "sender": [{field: value or "" for field, value in sender.items()}, sender],

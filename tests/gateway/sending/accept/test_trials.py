@@ -1,8 +1,11 @@
 """A request is rendered before it is accepted, without inventing its recipient."""
 
+from datetime import timedelta
 from uuid import uuid4
 
 import pytest
+
+from tidings.kit.ids import now
 
 SECRET_CODE = {"properties": {"code": {"writeOnly": True}}}
 
@@ -46,6 +49,8 @@ def send(gateway, new_body):
         ("{{ total|currency(code) }}", {"total": "", "code": "EUR"}, "render_failed", ".total"),
         ("{{ total|currency(code) }}", {"total": 5, "code": None}, "render_failed", ""),
         ("{{ total|currency('EUR', minor=true) }}", {"total": 19.99}, "render_failed", ".total"),
+        ("{{ signer }} declined", {"signer": {"name": "Bo"}}, "render_failed", ".signer"),
+        ("{{ signers|join(', ') }}", {"signers": ["Al", {"name": "Bo"}]}, "render_failed", ".signers[1]"),
         ("{{ 1 // parts }}", {"parts": 0}, "render_failed", ""),
         ("{% macro m() %}{{ a.b }}{% endmacro %}{{ m() }}", {"a": {}}, "missing_variable", ".a.b"),
         ("{{ person|first_name }} {{ person.email }} {{ a.b }}", {"a": {}}, "missing_variable", ".a.b"),
@@ -89,6 +94,59 @@ async def test_value_that_does_not_fit(send, text, variables, code, field):
 async def test_values_that_fit_some_users(send, text):
     """A request is accepted if its real recipient may get it."""
     assert "id" in await send(text, {"labels": {"pro": "Pro"}})
+
+
+async def test_path_as_a_link(send):
+    """A path serves an app, but not an email."""
+    email = {"subject": "Signed", "markdown": "[Open]({{ link }})"}
+    content = {"en": {"email": email, "push": {"title": "Signed", "link": "{{ link }}"}}}
+    assert "id" in await send(None, {"link": "/documents/17"}, content=content, channel="push")
+    problem = await send(None, {"link": "/documents/17"}, content=content)
+    assert (problem["code"], problem["errors"][0]["field"]) == ("render_failed", "$.variables.link")
+
+
+async def test_blank_email(send):
+    """Values that leave nothing to send are refused."""
+    text = "{% if is_due %}Please pay{% endif %}"
+    problem = await send(None, {"is_due": False}, content={"en": {"email": {"subject": text, "text": text}}})
+    assert problem["code"] == "render_failed"
+
+
+async def test_message_is_rendered_strictly(send, admin):
+    """The worker learns that the request is new, so it refuses what no trial could find."""
+    accepted = await send("{{ person.plan }} {{ signer }}", {"signer": {"name": "Bo"}})
+    query = "select message ->> 'renders_strictly' from notifications where id = $1"
+    assert await admin.fetchval(query, accepted["id"]) == "true"
+
+
+@pytest.mark.parametrize("actor", [None, "someone"])
+async def test_recipient_without_a_name(send, actor):
+    """A template that needs the name is refused for a bare address, until that has a name."""
+    address = f"{uuid4().hex}@example.com"
+
+    async def invite(to, text="Hello {{ person.name }}"):
+        return await send(text, {}, user_id=None, to=to, actor=actor)
+
+    for problem in (await invite(address), await invite({"email": address})):
+        assert (problem["code"], problem["errors"][0]["field"]) == ("missing_variable", "$.to")
+    assert "id" in await invite(address, "Hello {{ person.name or 'there' }}")
+    assert "id" in await invite(f"Bo <{address}>")
+    assert "id" in await invite(address)
+
+
+async def test_name_that_is_not_needed_now(send):
+    """The user may get a name before a later time, their language may need none, and a list has others."""
+    texts = {"en": "Hello {{ person.name }}", "de": "Hallo"}
+    content = {locale: {"email": {"subject": "Hi", "text": text}} for locale, text in texts.items()}
+    nameless, german = (f"{uuid4().hex}@example.com" for _ in range(2))
+    for fields in (
+        {"to": nameless, "send_at": (now() + timedelta(days=1)).isoformat()},
+        {"to": [nameless, german]},
+        {"to": {"email": german, "locale": "de"}},
+        {"to": german},
+    ):
+        response = await send(None, {}, content=content, user_id=None, **fields)
+        assert "code" not in response, fields
 
 
 async def test_real_sender(send, world):

@@ -25,6 +25,7 @@ KEPT_BECAUSE = {
         "provider_under_test",
         "is_fallback",
         "follows_account",
+        "renders_strictly",
         "is_digest",
         "owner",
         "of_events.some_have_fallbacks",

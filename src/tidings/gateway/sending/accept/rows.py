@@ -42,6 +42,11 @@ class RequestOrigin(msgspec.Struct, frozen=True):
     schedule_id: UUID | None
     occurs_at: datetime | None
 
+    @property
+    def is_new(self) -> bool:
+        """Whether a caller waits for the response, which is not so for the occurrence of a schedule."""
+        return self.occurs_at is None
+
 
 def build_messages(
     request: NewNotification,
@@ -51,8 +56,9 @@ def build_messages(
     key: str,
     user_id: str,
     named: FoundRecipient,
+    is_new: bool,
 ) -> list[DeliveryMessage]:
-    """The messages to one recipient, one for each channel."""
+    """The messages to one recipient, one for each channel. `is_new` is that of `RequestOrigin`."""
     channels, email, template, by_template = content
     paths = all_paths(request.variables) if template.secrets is None else template.secrets
     secrets = [[VARIABLES, *path] for path in paths]
@@ -80,6 +86,7 @@ def build_messages(
             sandbox=caller.sandbox,
             content=content_for(inline, template.category, channel) if inline and template.category else None,
             secrets=[[CONTENT, channel]] if request.is_confidential else secrets,
+            renders_strictly=(is_new and inline is None) or msgspec.UNSET,
             topic=request.topic,
             template_channels=list(channels) if by_template else [],
             owner=caller.owner if channel is Channel.INBOX else msgspec.UNSET,

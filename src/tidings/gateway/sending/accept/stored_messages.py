@@ -75,7 +75,12 @@ async def _try_rendering(
     key_senders = message.email.key_senders if message.email else ()
     find_sender = partial(resolver.senders.find_variable, message.email, template.category, key_senders)
     await resolver.trials.check(
-        template, message.variables, [message.channel], locale=message.locale, find_sender=find_sender
+        template,
+        message.variables,
+        [message.channel],
+        locale=message.locale,
+        find_sender=find_sender,
+        strict=message.renders_strictly is True,
     )
 
 

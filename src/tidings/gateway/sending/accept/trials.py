@@ -16,13 +16,15 @@ from functools import partial
 from time import monotonic
 from typing import Any, Final, Protocol
 
+from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.codes import Channel
 from tidings.contracts.secrets import texts_in, value_at, without_quotations, without_texts
 from tidings.contracts.templates import CompiledTemplate
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.errors import FieldFault, Unprocessable
+from tidings.kit.errors import FieldFault, Unprocessable, invalid_field
 from tidings.rendering.bounded import BoundedRenderer
 from tidings.rendering.faults import Fault
+from tidings.rendering.locales import pick_locale
 from tidings.rendering.schemas.secrets import secret_paths
 from tidings.rendering.trials import Trial
 
@@ -81,26 +83,59 @@ class RenderTrials:
         locale: str | None,
         find_sender: FindSender,
         budget: TrialBudget | None = None,
-    ) -> None:
+        strict: bool = True,
+        may_lack_name: bool = False,
+    ) -> list[Trial]:
         """Check that a template renders with the variables, unless that depends on the recipient.
+
+        With `may_lack_name`, it returns the trials that only pass if the recipient has a name.
 
         Raises:
             Unprocessable: `missing_variable` or `render_failed`.
         """
         if locale and len(locale) > MAX_TRIED_LOCALE:
-            return
+            return []
         needs_sender = "sender" in template.provided and "sender" not in variables
         sender = await find_sender(cached=True) if needs_sender else {}
         if sender is None:
-            return
+            return []
+        tries_nameless = may_lack_name and PERSON in template.provided and PERSON not in variables
+        needing_name: list[Trial] = []
         for channel in channels:
-            trial = Trial(channel, variables, locale, sender)
+            trial = Trial(channel, variables, locale, sender, strict, tries_nameless)
             faults = await self._find_faults(template, trial, budget)
             # An outdated sender must not reject a request.
             if faults and needs_sender and (current := await find_sender(cached=False)) not in (None, sender):
-                faults = await self._find_faults(template, trial._replace(sender=current), budget)
+                trial = trial._replace(sender=current)
+                faults = await self._find_faults(template, trial, budget)
+            if faults and tries_nameless:
+                needing_name.append(trial)
+                faults = await self._find_faults(template, trial._replace(lacks_name=False), budget)
             if faults:
                 raise _build_error(template, variables, faults)
+        return needing_name
+
+    async def check_without_name(
+        self,
+        template: CompiledTemplate,
+        trial: Trial,
+        locales: Sequence[str | None],
+        budget: TrialBudget | None,
+    ) -> None:
+        """Repeat a trial that needs a name, for a recipient who has none and prefers these `locales`.
+
+        Raises:
+            Unprocessable: `missing_variable`.
+        """
+        if any(len(one or "") > MAX_TRIED_LOCALE for one in locales):
+            return
+        locale = pick_locale(template, trial.channel, locales)
+        if await self._find_faults(template, trial._replace(locale=locale), budget):
+            message = (
+                f"The recipient has no name, but the {trial.channel} of {template.id} needs one. "
+                'Give a `name` in `to`, or a default in the template, as in {{ person.name or "there" }}'
+            )
+            raise invalid_field("$.to", message, code="missing_variable")
 
     async def _find_faults(
         self, template: CompiledTemplate, trial: Trial, budget: TrialBudget | None
