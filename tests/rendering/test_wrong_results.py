@@ -39,6 +39,7 @@ def fault_of(template, variables):
         ("{{ signer|string }}", "signer"),
         ("{{ signer|upper|trim }}", "signer"),
         ("{{ signer|safe }}", "signer"),
+        ("{{ signer|text }}", "signer"),
         ("{{ signer|escape }}", "signer"),
         ("{{ signer|string|urlencode }}", "signer"),
         ("{{ '%s'|format(signer) }}", "signer"),

@@ -62,7 +62,14 @@ class ChatChannel(DeliveryChannel[RenderedChat, OpenDestination]):
         if message.content is not None:
             return message.content.chat
         locales = (message.locale, contact.locale)
-        return await self._given.renderer.render(RenderedChat, template, message.variables, locales, provided)
+        return await self._given.renderer.render(
+            RenderedChat,
+            template,
+            message.variables,
+            locales,
+            provided,
+            strict=message.renders_strictly is True,
+        )
 
     def subject(self, content: RenderedChat) -> str:
         return content.title

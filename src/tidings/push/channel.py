@@ -69,7 +69,14 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
         if message.content is not None:
             return message.content.push
         locales = (message.locale, contact.locale)
-        return await self.renderer.render(RenderedPush, template, message.variables, locales, provided)
+        return await self.renderer.render(
+            RenderedPush,
+            template,
+            message.variables,
+            locales,
+            provided,
+            strict=message.renders_strictly is True,
+        )
 
     async def after_attempt(
         self, outbound_messages: Mapping[str, OutboundPush], outcomes: Mapping[str, Outcome]

@@ -78,6 +78,8 @@ class BoundedRenderer:
         variables: Mapping[str, Any],
         locales: Sequence[str | None],
         extra: Mapping[str, str],
+        *,
+        strict: bool = False,
     ) -> M | None:
         """Render a template as `Renderer.render` does, but within limits on time and memory.
 
@@ -88,15 +90,18 @@ class BoundedRenderer:
         values = _encode(variables)
         if len(values) <= profile.max_light_bytes:
             if profile.is_personal:
-                return self._renderer.render(kind, template, variables, locales, extra)
+                return self._renderer.render(kind, template, variables, locales, extra, strict=strict)
             zone = extra.get(RECIPIENT_ZONE) if profile.may_show_times else None
             # Python considers 1 and true equal, but their JSON differs.
-            key = (kind, template.id, template.version, zone, *locales, values)
+            key = (kind, template.id, template.version, zone, *locales, values, strict)
             if key not in self._latest:
-                self._keep_briefly(key, self._renderer.render(kind, template, variables, locales, extra))
+                rendered = self._renderer.render(kind, template, variables, locales, extra, strict=strict)
+                self._keep_briefly(key, rendered)
             return cast("M | None", self._latest[key])
         try:
-            return await self._pool.run(_render_in_subprocess, kind, template, variables, locales, extra)
+            return await self._pool.run(
+                _render_in_subprocess, kind, template, variables, locales, extra, strict=strict
+            )
         except LimitExceeded as error:
             raise RenderError([_build_limit_fault(error)]) from error
 
@@ -206,8 +211,10 @@ def _render_in_subprocess[M: RenderedMessage](
     variables: Mapping[str, Any],
     locales: Sequence[str | None],
     extra: Mapping[str, str],
+    *,
+    strict: bool,
 ) -> M | None:
-    return _subprocess_renderer().render(kind, template, variables, locales, extra)
+    return _subprocess_renderer().render(kind, template, variables, locales, extra, strict=strict)
 
 
 def _find_faults_in_subprocess(

@@ -67,7 +67,14 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
             locales = (message.locale, contact.locale)
             if any(one != HIDDEN and without_typography(one) != one for one in secret_texts(message)):
                 template = _keeping_characters(template)
-            sms = await self.renderer.render(RenderedSms, template, message.variables, locales, provided)
+            sms = await self.renderer.render(
+                RenderedSms,
+                template,
+                message.variables,
+                locales,
+                provided,
+                strict=message.renders_strictly is True,
+            )
         else:
             sms = message.content.sms
         if sms is None:

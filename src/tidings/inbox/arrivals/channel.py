@@ -50,7 +50,14 @@ class InboxChannel(DeliveryChannel[FiledMessage, UUID]):
         if message.content is not None:
             return message.content.inbox
         locales = (message.locale, contact.locale)
-        return await self._renderer.render(RenderedInbox, template, message.variables, locales, provided)
+        return await self._renderer.render(
+            RenderedInbox,
+            template,
+            message.variables,
+            locales,
+            provided,
+            strict=message.renders_strictly is True,
+        )
 
     def subject(self, content: FiledMessage) -> str:
         return content.message.title
