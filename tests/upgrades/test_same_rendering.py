@@ -19,7 +19,8 @@ from tidings.templates.compiling.content import compile_content
 from upgrades.conftest import PREVIOUS, extract_release
 
 PROVIDED = {"person": {"name": "Grace Hopper"}, "sender": {"name": "Shop"}}
-LINKS = {"unsubscribe_url": "https://example.com/unsubscribe", "recipient_time_zone": "Asia/Tokyo"}
+# The reader is in the zone of the values. In other zones, days and hours have changed on purpose.
+LINKS = {"unsubscribe_url": "https://example.com/unsubscribe", "recipient_time_zone": "Europe/Lisbon"}
 
 # For each case, the compiled template, and the email of each request; null if it was refused or failed.
 SEND_AS_BEFORE = """
