@@ -24,6 +24,10 @@ TOPIC_CHARACTERS = 32
 MAX_TTL_SECONDS = 28 * 24 * 3600
 """The longest time for which push services keep a notification for an offline device."""
 
+RELAY_BYTES = 256
+"""Room for the fields that Expo and FCM add before they pass a notification on to Apple or Google."""
+
+_SHORT_TITLE = 50
 _HEADER_TAG = re.compile(r"[!-~]{1,64}")
 
 
@@ -95,15 +99,23 @@ def fitted(
     build: Callable[[OutboundPush], bytes],
     limit: int,
     size: Callable[[bytes], int] = len,
+    *,
+    reserve: int = 0,
 ) -> bytes:
     """Call `build` with the message. To fit `limit` bytes, the body is cut, and then the title.
+
+    The texts also leave `reserve` bytes free. That is an estimate, so it is given up if the data leaves no
+    room for a short title.
 
     Raises:
         PushTooLarge: the message does not fit even without them.
     """
     whole = build(outbound)
-    if size(whole) <= limit:
+    if size(whole) <= limit - reserve:
         return whole
+    shortest = _with_text(_with_text(outbound, "body", ""), "title", outbound.content.title[:_SHORT_TITLE])
+    if size(build(shortest)) <= limit - reserve:
+        limit -= reserve
     for part in ("body", "title"):
         without = _with_text(outbound, part, "")
         if size(build(without)) <= limit:

@@ -234,7 +234,8 @@ async def test_long_text_is_shortened(way: Way, simulator: Simulator, part: str)
         text = msgspec.json.encode(push["message"]).decode()
         cut = re.search(f'"((?:{character})+)…"', text)
         assert cut, text[-200:]
-        assert 2_000 < len(cut[1].encode()) < 4_096
+        copies = 2 if push["provider"] == "expo" else 1
+        assert 2_000 < copies * len(cut[1].encode()) < 4_096
 
 
 async def test_repeated_push(way: Way, simulator: Simulator) -> None:

@@ -195,8 +195,8 @@ class _Message(msgspec.Struct, frozen=True, kw_only=True):
     priority: str | None = None
 
     def payload_bytes(self) -> int:
-        """The size of the part that Expo forwards to Apple or Google."""
-        return len(msgspec.json.encode([self.title, self.body, self.data]))
+        """The size of the part that Expo forwards to Apple or Google. Android gets the texts twice."""
+        return len(msgspec.json.encode([self.title, self.body, self.title, self.body, self.data]))
 
 
 _MESSAGES: Any = _Message | Annotated[list[_Message], Meta(min_length=1, max_length=100)]

@@ -22,6 +22,7 @@ from tidings.delivery.providers_file import ProviderConfig, Secret, Url
 from tidings.kit.ids import now
 from tidings.kit.telemetry.outage_logger import OutageLogger
 from tidings.push.outbound_message import (
+    RELAY_BYTES,
     OutboundPush,
     app_data,
     fitted,
@@ -89,12 +90,13 @@ class ExpoProvider(HttpPushProvider):
         return {ticket: response for ticket, response in found.items() if response is not None}
 
     def fits(self, outbound: OutboundPush) -> bool:
-        return len(_encode_body(outbound)) <= MAX_PAYLOAD_BYTES
+        return _payload_bytes(_encode_body(outbound)) <= MAX_PAYLOAD_BYTES - RELAY_BYTES
 
     def _write_request(self, outbound: OutboundPush) -> ApiRequest:
         if not _TOKEN.fullmatch(outbound.target.token):
             raise MalformedToken("This cannot be an Expo push token, which is as ExponentPushToken[...]")
-        return ApiRequest(self._send_url, self._headers, fitted(outbound, _encode_body, MAX_PAYLOAD_BYTES))
+        body = fitted(outbound, _encode_body, MAX_PAYLOAD_BYTES, _payload_bytes, reserve=RELAY_BYTES)
+        return ApiRequest(self._send_url, self._headers, body)
 
     def _interpret_reply(
         self, reply: ApiReply, _outbound: OutboundPush
@@ -150,6 +152,12 @@ class _Ticket(msgspec.Struct):
 
 class _Receipts(msgspec.Struct):
     data: dict[str, Any]
+
+
+def _payload_bytes(request: bytes) -> int:
+    """The size that the limit applies to. Android gets the title and the body twice: to show, and as data."""
+    message = msgspec.json.decode(request)
+    return len(request) + sum(len(msgspec.json.encode(message.get(part, ""))) for part in ("title", "body"))
 
 
 def _encode_body(outbound: OutboundPush) -> bytes:

@@ -47,12 +47,17 @@ def send_request(outbound: OutboundPush, *, android_data: bool = False) -> bytes
 
 
 def payload_bytes(request: bytes) -> int:
-    """The size that FCM limits: names and values of the displayed content and of the data."""
+    """The size that FCM limits: names and values of the displayed content and of the data.
+
+    Apple measures JSON, so a line break or a quotation mark in the title or the body counts twice.
+    """
     message = msgspec.json.decode(request)["message"]
     android = message.get("android", {})
     shown = message.get("notification", {}) | android.get("notification", {})
     fields = [*shown.items(), *(message["data"] | android.get("data", {})).items()]
-    return sum(len(f"{key}{value}".encode()) for key, value in fields)
+    texts = [str(value) for key, value in fields if key in {"title", "body"}]
+    escapes = sum(len(msgspec.json.encode(text)) - len(f'"{text}"'.encode()) for text in texts)
+    return sum(len(f"{key}{value}".encode()) for key, value in fields) + escapes
 
 
 def _build_notification_fields(outbound: OutboundPush) -> dict[str, Any]:

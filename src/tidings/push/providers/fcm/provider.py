@@ -17,7 +17,7 @@ from tidings.delivery.providers.http import JSON, AcceptedMessage, ApiReply, Api
 from tidings.delivery.providers_file import ProviderConfig, Url
 from tidings.kit.diagnosis.clocks import clock_in
 from tidings.kit.telemetry.outage_logger import OutageLogger
-from tidings.push.outbound_message import OutboundPush, fitted
+from tidings.push.outbound_message import RELAY_BYTES, OutboundPush, fitted
 from tidings.push.providers.fcm.access_token import CredentialProblem, GoogleAccessTokens
 from tidings.push.providers.fcm.errors import REMEDY, rejection
 from tidings.push.providers.fcm.message import MAX_PAYLOAD_BYTES, TOKEN, payload_bytes, send_request
@@ -98,14 +98,15 @@ class FcmProvider(HttpPushProvider):
         return ProbeResult("The key is valid for the project", clock_in(reply.headers))
 
     def fits(self, outbound: OutboundPush) -> bool:
-        return payload_bytes(self._body(outbound)) <= MAX_PAYLOAD_BYTES
+        return payload_bytes(self._body(outbound)) <= MAX_PAYLOAD_BYTES - RELAY_BYTES
 
     def _write_request(self, outbound: OutboundPush) -> ApiRequest:
         if not TOKEN.fullmatch(outbound.target.token):
             raise MalformedToken(
                 "This cannot be a registration token: it is empty, too long, or has spaces in it"
             )
-        return ApiRequest(self._url, JSON, fitted(outbound, self._body, MAX_PAYLOAD_BYTES, payload_bytes))
+        body = fitted(outbound, self._body, MAX_PAYLOAD_BYTES, payload_bytes, reserve=RELAY_BYTES)
+        return ApiRequest(self._url, JSON, body)
 
     def _ping_request(self) -> ApiRequest:
         return ApiRequest(self._url, JSON, _TRIAL)
