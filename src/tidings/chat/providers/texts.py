@@ -8,6 +8,7 @@ from typing import Final
 
 from tidings.contracts.chat import RenderedChat, RenderedChatAction
 from tidings.kit.formats.shortening import ELLIPSIS, shortened
+from tidings.rendering.direction import join_label
 
 _HOST = r"(?:[a-z0-9](?:[a-z0-9-]{0,40}[a-z0-9])?\.){1,5}[a-z]{2,20}"
 BARE_URL = rf"(?<!\S)https?://{_HOST}/[-a-zA-Z0-9_.~:/?#%&=+,;!@]*(?!\S)"
@@ -76,7 +77,8 @@ class Draft:
 
     def fit_with_facts(self, text: str, room: int, size: Callable[[str], int]) -> str:
         """The body, or a `text` that contains it, and a line for each of the `fields`, within the `room`."""
-        facts = self.fit_facts(text, room - len(self.facts) * len(": \n\n"), size)
+        marks = sum(size(join_label(name, value)) - size(f"{name}: {value}") for name, value in self.facts)
+        facts = self.fit_facts(text, room - marks - len(self.facts) * len(": \n\n"), size)
         short = self.fit("body", text, room, lambda one: size(with_fact_lines(one, facts)))
         return with_fact_lines(short, facts)
 
@@ -103,7 +105,7 @@ class Draft:
 
 def with_fact_lines(body: str, facts: Iterable[tuple[str, str]]) -> str:
     """A body followed by `name: value` lines, for a service that has no element for `fields`."""
-    lines = "\n".join(f"{name}: {value}" for name, value in facts)
+    lines = "\n".join(join_label(name, value) for name, value in facts)
     return f"{body.strip()}\n\n{lines}".lstrip() if lines else body
 
 

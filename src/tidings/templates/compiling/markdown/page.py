@@ -1,13 +1,12 @@
 """Puts the HTML of a Markdown source into the company's layout, and adds a link to unsubscribe."""
 
 import re
-import unicodedata
-from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass
 from html import escape
 from typing import Final
 
+from tidings.rendering.direction import is_right_to_left
 from tidings.rendering.engine.filters import babel_locale
 from tidings.rendering.lint.source import PREFERENCE_LINKS
 from tidings.rendering.locales import unsubscribe_word
@@ -77,7 +76,6 @@ _RIGHT_TO_LEFT_STYLES: Final = {
     "code": "direction: ltr; unicode-bidi: embed",
     "pre": "direction: ltr; text-align: left",
 }
-_MARKUP: Final = re.compile(r"<[^<>]*+>|&\w++;")
 _NAMES_LINK: Final = re.compile(rf"\b(?:{'|'.join(sorted(PREFERENCE_LINKS))})\b")
 
 
@@ -107,15 +105,17 @@ class MarkdownPages:
             MarkdownError, ExpansionError, MjmlError, NestedTooDeep: the source or a partial has a fault.
         """
         body = self._expansion.expand(translate_markdown(markdown))
-        is_right_to_left = babel_locale(locale).text_direction == "rtl" or _is_mostly_right_to_left(body)
+        is_mirrored = babel_locale(locale).text_direction == "rtl" or is_right_to_left(
+            body, locale, is_html=True
+        )
         tokens = Tokens("".join((body, subject, *self._partials.values())))
         words = {name: tokens.hide(name) for name in ("title", "body", "foot")}
         layout, remarks = self._fill_layout(words, locale)
         foot = self._html_foot(layout + body, locale)
         if foot and words["foot"] not in layout:
             body += f'<p style="margin: 32px 0 0; font-size: 13px">{foot}</p>'
-        body_style = _RIGHT_TO_LEFT_BODY if is_right_to_left else _BODY
-        foot_style = _RIGHT_TO_LEFT_FOOT if is_right_to_left else _FOOT
+        body_style = _RIGHT_TO_LEFT_BODY if is_mirrored else _BODY
+        foot_style = _RIGHT_TO_LEFT_FOOT if is_mirrored else _FOOT
         parts = {
             "title": _as_title(subject),
             "body": f'<div class="markdown" {body_style}>{body}</div>',
@@ -125,7 +125,7 @@ class MarkdownPages:
         if "<mjml" in layout:
             layout, sheet, _ = translate_mjml(_with_text_elements(layout, (words["body"], words["foot"])))
         html = tokens.pattern.sub(lambda word: parts[tokens.tag(word)], _on_one_line(layout))
-        own_sheet = _style_sheet(_STYLES) + (_style_sheet(_RIGHT_TO_LEFT_STYLES) if is_right_to_left else "")
+        own_sheet = _style_sheet(_STYLES) + (_style_sheet(_RIGHT_TO_LEFT_STYLES) if is_mirrored else "")
         # The layout's rules are inlined first, so that they win.
         html = inline_css(inline_css(html, sheet and _on_one_line(sheet)), own_sheet)
         check_length(len(html))
@@ -167,12 +167,6 @@ class MarkdownPages:
         """The company's postal address, unless the page shows it already."""
         address = self._expansion.expand(f'{{% include "{ADDRESS}" ignore missing %}}').strip()
         return "" if address in page else address
-
-
-def _is_mostly_right_to_left(html: str) -> bool:
-    """Whether most letters of the text belong to scripts with that direction."""
-    letters = Counter(map(unicodedata.bidirectional, _MARKUP.sub("", TAGS.sub("", html))))
-    return letters["R"] + letters["AL"] > letters["L"]
 
 
 def _style_sheet(styles: Mapping[str, str]) -> str:
