@@ -11,6 +11,7 @@ import pytest
 from client.remote import Remote, RemoteServer, Reply, problem, running_server
 from support.ports import free_port
 from support.servers import SERVICE_SECRET, client_of
+from tidings.cli.setup.templates import ready_made
 from tidings.kit.security.auth import ServiceTokens
 from tidings.templates.app import open_app
 from tidings.templates.settings import TemplatesSettings
@@ -102,6 +103,18 @@ async def test_previews_show_the_real_sender(
     answer = await templates.post("/templates/unsaved/render", json={"source": source})
     assert answer.json()["email"]["subject"] == subject
     assert [one.query for one in email_service.asked] == [{"category": "orders", "senders": ""}]
+
+
+async def test_previews_keep_the_brand(templates: httpx.AsyncClient, email_service: Remote) -> None:
+    """A ready-made partial shows the real sender, although the text has a `sender` of its own."""
+    email_service.replies(Reply({"id": "shop", "name": "Shop"}))
+    (
+        await templates.put("/partials/kept-brand", json={"source": ready_made().partials["brand"]})
+    ).raise_for_status()
+    content = {"en": {"email": {"subject": '{{ sender.name }} at {% include "kept-brand" %}', "text": "t"}}}
+    body = {"source": {"content": content, "category": "orders"}, "variables": {"sender": {"name": "Bo"}}}
+    answer = await templates.post("/templates/unsaved/render", json=body)
+    assert answer.json()["email"]["subject"] == "Bo at Shop"
 
 
 async def test_test_email_needs_scope_to_send(

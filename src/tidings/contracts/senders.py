@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Iterator, Sequence
-from typing import Annotated, Final
+from typing import Annotated, Any, Final, TypeIs
 
 from msgspec import UNSET, Meta, Struct, UnsetType
 
@@ -168,6 +168,11 @@ class SenderChoice(Struct, frozen=True):
 
     id: str
     refusal: str | None = None
+
+
+def is_brand(variable: object) -> TypeIs[dict[str, Any]]:
+    """Whether a caller's variable `sender` is the sender that recipients see. It may mean any person."""
+    return isinstance(variable, dict) and "id" in variable
 
 
 def sender_variable(sender: Sender) -> dict[str, str | None]:

@@ -22,10 +22,11 @@ OWN_ADDRESS = "hello@mail.example.com"
         ("general", {"variables": {"sender": {"id": "acme", "name": "Acme"}}}, "acme/"),
         ("general", {}, None),
         ("general", {"variables": {"sender": "Bo"}}, None),
+        ("general", {"variables": {"sender": {"name": "Bo"}}}, None),
         ("general", {"email": EmailParts(from_name="Shop", from_name_for=OWN_ADDRESS)}, None),
         ("marketing", {"email": EmailParts(from_name="Acme")}, None),
     ],
-    ids=["from_name", "from", "brand", "topic alone", "a person", "name over SMTP", "marketing"],
+    ids=["from_name", "from", "brand", "topic alone", "a name", "a person", "name over SMTP", "marketing"],
 )
 async def test_workspace_of_the_link(
     world, handler, simulator, address, new_message, *, category, fields, workspace

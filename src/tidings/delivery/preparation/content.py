@@ -24,6 +24,7 @@ from tidings.delivery.preparation.provided_variables import (
     variants_with_defaults,
 )
 from tidings.rendering import RenderError, UnfitResult, pick_locale
+from tidings.rendering.brand import shows_brand
 
 
 class AddedVariables(msgspec.Struct, frozen=True):
@@ -77,7 +78,7 @@ class ContentRenderer[Content, Target]:
                 named=named,
                 address_only=contact.is_other_address is True,
             )
-        if not template.provided and not message.is_digest:
+        if not (template.provided or message.is_digest or shows_brand(template)):
             return AddedVariables(links, {})
         variables = await self.provided.look_up(template, message, contact, sender)
         if isinstance(variables, Retry):

@@ -7,7 +7,7 @@ from tidings.client.internal.links import mute_path, preferences_path, unsubscri
 from tidings.contracts.codes import Channel
 from tidings.contracts.digests import BRAND
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.senders import DEFAULT_SENDER
+from tidings.contracts.senders import DEFAULT_SENDER, is_brand
 from tidings.contracts.templates import MUTE_URL
 from tidings.contracts.users import Category
 
@@ -81,7 +81,7 @@ class RecipientLinks:
 
 def _is_from_workspace(message: DeliveryMessage) -> bool:
     """Whether the recipient sees a workspace as the sender. A topic alone, such as `carts/17`, names none."""
-    if isinstance(message.variables.get(BRAND), dict):
+    if is_brand(message.variables.get(BRAND)):
         return True
     email = message.email
     # With `from_name_for`, the name is that of the application's own From line, as SMTP and Django pass it.

@@ -17,6 +17,7 @@ from tidings.contracts.users import Contact
 from tidings.delivery.outcome import Retry
 from tidings.delivery.preparation.lookups import retry_for_service_outage
 from tidings.kit.mail.addresses import NamedAddress
+from tidings.rendering.brand import LAYOUT_SENDER, layout_sender, needs_layout_sender
 from tidings.rendering.lint.source import iter_forms
 
 Variables = Mapping[str, Any]
@@ -52,7 +53,8 @@ class ProvidedVariables:
     ) -> dict[str, Any] | Retry:
         """Look up the variables about the recipient, the actors and the sender that the template uses.
 
-        If the request has a variable with the same name, that one is not looked up.
+        If the request has a variable with the same name, that one is not looked up. But the ready-made
+        layout still gets its sender.
         """
         wanted = {name for name in template.provided if name not in message.variables}
         if message.is_digest:
@@ -63,6 +65,8 @@ class ProvidedVariables:
                 added["actor_count"] = len(added["actors"])  # the stored count may include erased users
             if "sender" in wanted:
                 added["sender"] = await self.look_up_sender(sender_id)
+            elif needs_layout_sender(template, message.variables):
+                added[LAYOUT_SENDER] = layout_sender(await self.look_up_sender(sender_id), message.variables)
         except (RemoteUnavailable, RemoteProblem) as error:
             return retry_for_service_outage("users", error)
         return added
@@ -139,7 +143,7 @@ def variants_with_defaults(added: Variables, locale: str) -> Iterator[Variables]
                 people[name] = [fill_actor(one) for one in value or [None]]
             case "events":
                 people[name] = [{**event, "actor": fill_actor(event["actor"])} for event in value]
-            case "sender":
+            case _ if name in {"sender", LAYOUT_SENDER}:
                 others[name] = {field: one or "" for field, one in value.items()}
             case "mute_url":
                 others[name] = value or ""

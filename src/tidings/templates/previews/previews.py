@@ -15,6 +15,7 @@ from tidings.contracts.templates import (
     TemplateContent,
     TestRequest,
 )
+from tidings.rendering.brand import LAYOUT_SENDER, layout_sender, needs_layout_sender
 from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.content import content_of
 from tidings.templates.compiling.rules import compile_checked
@@ -73,11 +74,14 @@ class Previews:
     async def _real_sender(
         self, template: CompiledTemplate, variables: dict[str, Any], senders: Sequence[str]
     ) -> dict[str, Any]:
-        """The variable `sender` by its name. Empty if it is not needed, or cannot be looked up."""
-        if self._emails is None or "sender" not in template.provided or "sender" in variables:
+        """The variable with the sender, by its name. Empty if it is not needed, or cannot be looked up."""
+        is_provided = "sender" in template.provided and "sender" not in variables
+        if self._emails is None or not (is_provided or needs_layout_sender(template, variables)):
             return {}
         sender = await self._emails.sender_variable(template.category, senders)
-        return {"sender": sender} if sender else {}
+        if not sender:
+            return {}
+        return {"sender": sender} if is_provided else {LAYOUT_SENDER: layout_sender(sender, variables)}
 
     async def _load_template_and_variables(
         self, template_id: str, request: RenderRequest | TestRequest

@@ -41,6 +41,8 @@ async def test_missing_postal_address(caster: Caster, audience: Audience, world:
     shop = {"address": "shop@mail.example.com", "name": "Shop", "postal_address": "5 Mill Lane"}
     (await world.users.http.put("/senders/with-address", json=shop)).raise_for_status()
     assert await codes(email={"sender": "with-address"}) == []
+    assert await codes(variables={"sender": {"id": "acme", "postal_address": "1 Quay"}}) == []
+    assert await codes(variables={"sender": {"id": "acme"}}) == ["missing_postal_address"]
     assert await warnings(caster, audience, notification) == [("missing_postal_address", "template_id")]
     await world.users.http.put("/senders/default/brand", json={"postal_address": "7 High Street"})
     found = await codes()

@@ -14,12 +14,13 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import SHORT
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.readings import FIRST_NAME
-from tidings.contracts.senders import DEFAULT_SENDER
+from tidings.contracts.senders import DEFAULT_SENDER, is_brand
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.unsubscribe_tag import TAG, link_length_warnings
 from tidings.contracts.users import Category
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.sending.accept.warnings import nested_field_path
+from tidings.rendering.brand import shows_brand
 from tidings.rendering.lint.empty_links import describe_empty_links
 from tidings.rendering.lint.source import (
     BODIES,
@@ -64,7 +65,8 @@ def broadcast_warnings(
 def shows_sender_address(request: NewNotification, template: CompiledTemplate) -> bool:
     """Whether a broadcast shows the postal address of its sender. Reading a long template takes a while."""
     brand = request.variables.get("sender")
-    if request.channels[0] is not Channel.EMAIL or (isinstance(brand, dict) and "id" in brand):
+    has_other_address = is_brand(brand) and ("postal_address" in brand or not shows_brand(template))
+    if request.channels[0] is not Channel.EMAIL or has_other_address:
         return False
     sources = (source for source in collect_sources(template, Channel.EMAIL) if "postal_address" in source)
     uses = (use for source in sources for use in _uses_beside(request.variables, source))
