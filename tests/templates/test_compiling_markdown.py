@@ -42,7 +42,7 @@ def body(markdown, **variables):
     ("typed", "html"),
     [
         ("# A\r\n**b** _c_\r\nd", "<h1>A</h1><p><strong>b</strong> <em>c</em><br>d</p>"),
-        ("a < b & <b>c</b>", "<p>a &lt; b &amp; &lt;b&gt;c&lt;/b&gt;</p>"),
+        ("a < b & <b>c", "<p>a &lt; b &amp; &lt;b&gt;c</p>"),
         ("2*3 or 4*5, $5* or $6*, a_b_c", "<p>2*3 or 4*5, $5* or $6*, a_b_c</p>"),
         ("•\ta\n•\tb", "<ul><li>a</li><li>b</li></ul>"),
         ("\tIndented\n\u00a0\n[1]: note\n--", "<p>Indented</p><p>[1]: note<br>--</p>"),

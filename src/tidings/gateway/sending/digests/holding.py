@@ -20,6 +20,7 @@ from tidings.contracts.email import EmailParts
 from tidings.contracts.kept_contacts import LEASE_SECONDS
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
+from tidings.contracts.senders import is_brand
 from tidings.contracts.templates import GENERAL_CATEGORY, CompiledTemplate
 from tidings.contracts.users import Category, Contact
 from tidings.gateway.notifications.storage.resolved import NewRow, ResolvedRecipient
@@ -67,13 +68,12 @@ class DigestPolicy(NamedTuple):
         """
         parts = message.email or _NO_PARTS
         sender = message.variables.get(BRAND)
-        is_brand = isinstance(sender, dict) and "id" in sender
         is_needed = BRAND in message.variables and BRAND in self.channels[message.channel]
         shared = (
             # Without a `from`, the key is the same as that of notifications which wait since 1.x.
             (owner, message.sandbox, parts.sender, parts.key_senders, *filter(None, [parts.from_address])),
             (message.user_id, message.channel),
-            [sender] if is_brand or is_needed else [],
+            [sender] if is_brand(sender) or is_needed else [],
             message.topic if self.digest.per_topic else None,
             *filter(None, [parts.replies]),  # keys without a `reply_to` do not change either
         )
