@@ -43,6 +43,20 @@ def test_long_chain_keeps_the_default_for_an_empty_list():
     assert rendered(f"{{{{ {chain}|default('-') }}}}", {"lines": [], "wanted": "paid"}) == "-"
 
 
+@pytest.mark.parametrize("pair", ["|e|reverse", "|first|urlencode", "|default('')|indent"])
+def test_long_chain_of_filters_that_test_for_a_missing_value(pair):
+    """Each test repeats the code before it, which must not grow without a limit."""
+    assert rendered("{{ a" + pair * 40 + " }}", {"a": "x"}) == "x"
+
+
+@pytest.mark.parametrize("prices", [(5, 5), ("5.00", "5.00"), (5, "5.00")])
+@pytest.mark.parametrize("name", ["min", "max"])
+def test_first_of_equal_items_is_picked(name, prices):
+    """It makes no difference whether the numbers are texts."""
+    offers = [{"name": "first", "price": prices[0]}, {"name": "last", "price": prices[1]}]
+    assert rendered(f"{{{{ (offers|{name}(attribute='price')).name }}}}", {"offers": offers}) == "first"
+
+
 def test_slices_of_slices_beside_a_null():
     """A list is sliced as a list, however long the changed tag becomes."""
     source = "{% for line in lines[:2][:2][:2] %}{{ line.size or '-' }}{% endfor %}"

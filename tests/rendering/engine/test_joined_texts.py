@@ -1,4 +1,4 @@
-"""`+` of two texts of numbers keeps the result that it had when the version was stored."""
+"""`~` joins plain text, and `+` of two texts of numbers keeps the result of the stored version."""
 
 import pytest
 from msgspec.structs import replace
@@ -62,3 +62,20 @@ def test_warning_where_it_could_mean_either(make_email, source, warns):
     """A new version warns if it converts the result, or compares it with a text."""
     warnings = TemplateReader(make_email(text=source).forms, {}).warnings()
     assert any("`+`" in one.message for one in warnings) == warns
+
+
+@pytest.mark.parametrize(
+    ("source", "html"),
+    [
+        ("{{ street ~ '<br>'|safe }}", "Mill &amp; Main&lt;br&gt;"),
+        ("{{ (street|e ~ '<br>')|safe }}", "Mill &amp; Main<br>"),
+        ("{{ ((street|e if street) ~ '<br>')|safe }}", "Mill &amp; Main<br>"),
+        (
+            "{% set bold %}<b>{{ street }}</b>{% endset %}{{ (bold ~ '<br>')|safe }}",
+            "<b>Mill &amp; Main</b><br>",
+        ),
+    ],
+)
+def test_tilde_joins_plain_text(make_email, source, html):
+    """An operand that is safe HTML neither makes the result safe, nor escapes the other operands."""
+    assert Renderer().render(RenderedEmail, make_email(html=source), {"street": "Mill & Main"}).html == html

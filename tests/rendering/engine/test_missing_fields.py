@@ -2,10 +2,12 @@
 
 import pytest
 
+from tidings.contracts.codes import Channel
 from tidings.contracts.email import RenderedEmail
 from tidings.contracts.push import RenderedPush
 from tidings.contracts.readings import READINGS
 from tidings.rendering import Renderer, RenderError
+from tidings.rendering.trials import Trial, run_trials
 
 
 @pytest.fixture(
@@ -88,6 +90,39 @@ def test_printed_field_of_a_missing_object_is_an_error(render, use):
     """The error names the object, and not one in a condition before it."""
     with pytest.raises(RenderError, match=r"line 2: .*`item\.gift[\w.]*` is undefined"):
         render(f"{{% if item.box.size %}}{{% endif %}}\n{{{{ item.gift.{use} }}}}")
+
+
+@pytest.mark.parametrize(
+    "filters", ["e", "escape", "e|upper", "length", "indent", "e|length", "reverse", "reverse|length"]
+)
+def test_filter_does_not_hide_a_missing_field(make_email, filters):
+    """A misspelt field is refused, instead of being printed as nothing or as 0."""
+    template = make_email(html=f"Dear {{{{ customer.nmae|{filters} }}}},")
+    (faults,) = run_trials(template, [Trial(Channel.EMAIL, {"customer": {"name": "Ada"}})], seconds=1)
+    assert [fault.variable for fault in faults] == ["customer.nmae"]
+
+
+@pytest.mark.parametrize(
+    "printed",
+    [
+        "item.note|e or '-'",
+        "item.note|escape|default('-')",
+        "item.tags|reverse|default('-')",
+        "item.tags|join(', ') or '-'",
+        "item.tags|reverse|join(', ') or '-'",
+        "item.lines|groupby('kind')|join or '-'",
+    ],
+)
+def test_missing_field_can_get_its_alternative_after_a_filter(render, printed):
+    """It stays missing, or counts as an empty list."""
+    assert render(f"{{{{ {printed} }}}}") == "-"
+
+
+@pytest.mark.parametrize("loop", ["comments[::-1]", "comments|reverse"])
+@pytest.mark.parametrize("comments", [[], None])
+def test_reversed_loop_without_items(render, loop, comments):
+    """It is empty, as it is in the usual order."""
+    assert render(f"{{% for one in {loop} %}}{{{{ one }}}}{{% endfor %}}.", comments=comments) == "."
 
 
 def test_long_condition_with_missing_fields(render):
