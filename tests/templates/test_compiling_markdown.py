@@ -114,9 +114,14 @@ def test_values_are_not_comments_or_definitions():
 
 
 def test_repeated_references_are_limited():
-    """References that repeat a long address are rejected before they fill the memory."""
-    markdown = f"{'[a] ' * 10_000}\n\n[a]: https://a.bc/{'d' * 200_000}"
-    assert "it is longer than" in faults(markdown=markdown)[FIELD]
+    """References that repeat a long address stay text before they fill the memory."""
+    html = body(f"{'[a] ' * 10_000}\n\n[a]: https://a.bc/{'d' * 200_000}")
+    assert (html.count("<a "), html.count("[a]")) == (1, 9_999)
+
+
+def test_html_of_markdown_is_limited():
+    """A source whose HTML is too long to render is rejected."""
+    assert "as HTML, it is longer than" in faults(markdown="&" * 240_000)[FIELD]
 
 
 @pytest.mark.parametrize("person", [{}, {"first_name": None}, {"first_name": ""}])

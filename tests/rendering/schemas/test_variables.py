@@ -36,16 +36,22 @@ def test_messages_never_repeat_a_value() -> None:
     assert [fault.message for fault in faults] == ['the value is not of type "integer"']
 
 
-@pytest.mark.parametrize(("pattern", "text"), [("^.+$", "one\rtwo"), ("(?s)^.+$", "one\ntwo")])
-def test_dot_in_a_pattern_keeps_its_meaning(pattern: str, text: str) -> None:
-    """A dot matches a carriage return, and with `(?s)` a line break. Stored schemas may rely on both."""
-    assert check_variables({"properties": {"note": {"pattern": pattern}}}, {"note": text}) == []
-
-
-@pytest.mark.parametrize(("pattern", "text"), [(r"\bé", "été"), ("^[]a]+$", "a]")])
-def test_boundary_and_bracket_in_a_pattern_keep_their_meaning(pattern: str, text: str) -> None:
-    """A word can begin with any letter, and a class with `]`. Stored schemas may rely on both."""
-    assert check_variables({"properties": {"note": {"pattern": pattern}}}, {"note": text}) == []
+@pytest.mark.parametrize(
+    ("pattern", "text", "matches"),
+    [
+        ("^.+$", "one two", True),
+        ("^.+$", "one\rtwo", False),
+        (r"^[\s\S]+$", "one\r\ntwo", True),
+        (r"\bé", "école", False),
+        (r"^\d$", "٣", False),
+        (r"^[\]a]+$", "a]", True),
+        ("(?s)^.+$", "one\ntwo", True),
+    ],
+)
+def test_patterns_follow_ecma_262(pattern: str, text: str, matches: bool) -> None:
+    """JSON Schema prescribes that. In addition, `(?s)` lets a dot match a line break."""
+    faults = check_variables({"properties": {"note": {"pattern": pattern}}}, {"note": text})
+    assert (faults == []) == matches
 
 
 WORDS = {"properties": {"v": {"items": {"type": "string"}}}}
@@ -151,7 +157,7 @@ def test_a_schema_of_many_parts_is_accepted() -> None:
 @pytest.mark.expensive
 def test_patterns_that_take_long_to_read_are_refused() -> None:
     """The gateway reads the schema too, and has other things to do."""
-    patterns = {f"v{number}": {"pattern": rf"^\p{{L}}{{1,{200 - number}}}$"} for number in range(20)}
+    patterns = {f"v{number}": {"pattern": rf"^\p{{L}}{{1,{200 - number}}}-\p{{N}}+$"} for number in range(20)}
     schema = {"properties": patterns}
     (fault,) = check_schema(schema, seconds=0.001)  # a fast machine reads them within the usual limit
     assert fault.message.startswith("its patterns take too long to read")
