@@ -114,7 +114,9 @@ fi
 say "installing packages into $venv"
 # Without its list of some hundred packages.
 UV_PROJECT_ENVIRONMENT=$venv "$uv" sync --frozen --python "$python" "$@" 2>&1 | sed -u '/^ [-+~] /d' >&2
-# The tests of upgrades also run releases before 1.2, which cannot start with css-inline 1.0.
+# The tests of upgrades run earlier releases, which need these versions (tests/upgrades/conftest.py).
+# In this folder, uv would apply the override in pyproject.toml.
 if [ $# -eq 0 ]; then
-  "$uv" pip install --quiet --python "$venv" --target "$venv/earlier-releases" css-inline==0.28.0
+  "$uv" pip install --quiet --directory / --python "$PWD/$venv" --target "$PWD/$venv/earlier-releases" \
+    css-inline==0.28.0 jsonschema-rs==0.60.3 minijinja==3.0.5
 fi

@@ -59,8 +59,10 @@ FORMATS = {
     7: PREVIOUS,
 }
 """The last release of each earlier data format."""
-NEED_OLD_CSS_INLINE = {RELEASE, SECOND_FORMAT, THIRD_FORMAT, FOURTH_FORMAT, FIFTH_FORMAT, SIXTH_FORMAT}
-"""scripts/setup.sh installs a version for them."""
+BEFORE_1_2 = {RELEASE, SECOND_FORMAT, THIRD_FORMAT, FOURTH_FORMAT, FIFTH_FORMAT, SIXTH_FORMAT}
+BEFORE_2_1 = {*BEFORE_1_2, SEVENTH_FORMAT, RELEASE_1_3, PREVIOUS, EIGHTH_FORMAT}
+OLD_LIBRARIES = {"css_inline": BEFORE_1_2, "jsonschema_rs": BEFORE_2_1, "minijinja": BEFORE_2_1}
+"""The releases that fail or give other results with today's version. scripts/setup.sh installs theirs."""
 DESTINATION = {"provider": "webhook", "address": "https://hooks.example.com/of-ada"}
 """Tests store it, and send nothing there."""
 RABBITMQ = pytest.param("rabbitmq", marks=[pytest.mark.rabbitmq, pytest.mark.long])
@@ -145,8 +147,9 @@ def extract_release(tmp_path_factory, release):
             pytest.skip(f"this clone lacks the commit {release}: {archive.stderr.decode()}")
         folder.mkdir()
         subprocess.run(["tar", "--extract", "--directory", folder], input=archive.stdout, check=True)
-        if release in NEED_OLD_CSS_INLINE:
-            (folder / "src/css_inline").symlink_to(Path(sys.prefix, "earlier-releases/css_inline"))
+        for library in (name for name, releases in OLD_LIBRARIES.items() if release in releases):
+            installed = Path(sys.prefix, "earlier-releases", library).resolve(strict=True)
+            (folder / "src" / library).symlink_to(installed)
     return folder
 
 
