@@ -21,3 +21,9 @@ def test_libraries_have_an_upper_limit():
     requirements = chain(project["dependencies"], *project["optional-dependencies"].values())
     unlimited = {re.split(r"[^\w.-]", one)[0] for one in requirements if "<" not in one.partition(";")[0]}
     assert unlimited == WITHOUT_LIMIT.keys()
+
+
+def test_overrides_repeat_our_own_requirements():
+    """An override replaces our own range too, so the tests would otherwise run another version than users."""
+    settings = tomllib.loads(PYPROJECT.read_text("utf-8"))
+    assert set(settings["tool"]["uv"]["override-dependencies"]) <= set(settings["project"]["dependencies"])
