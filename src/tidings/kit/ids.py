@@ -18,6 +18,8 @@ _is_version_7 = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[0-9a-f]{4}-[0
 
 def new_id() -> UUID:
     """Create a UUID version 7 (RFC 9562), which sorts by creation time."""
+    # After the clock steps back, the standard library's `uuid7` adds a millisecond for each id. Under load,
+    # its ids would soon be further ahead of the clock than `CLOCK_SLACK_MS`.
     return UUID(int=uuid7().int)
 
 
