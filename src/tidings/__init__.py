@@ -1,5 +1,7 @@
 """Tidings: self-hosted notification infrastructure."""
 
+lazy from importlib import metadata
+
 
 def __getattr__(name: str) -> str:
     """The version as `__version__`, which is read when it is first needed.
@@ -8,7 +10,5 @@ def __getattr__(name: str) -> str:
     """
     if name != "__version__":
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from importlib.metadata import version  # noqa: PLC0415 - most commands do not need it
-
-    found = globals()[name] = version("tidings")
+    found = globals()[name] = metadata.version("tidings")
     return found
