@@ -125,6 +125,13 @@ def test_reversed_loop_without_items(render, loop, comments):
     assert render(f"{{% for one in {loop} %}}{{{{ one }}}}{{% endfor %}}.", comments=comments) == "."
 
 
+@pytest.mark.parametrize("name", ["length", "indent"])
+def test_mapped_filter_does_not_hide_a_missing_field(render, name):
+    """The error names the field that the items lack."""
+    with pytest.raises(RenderError, match=r"lines\[…\]\.nmae"):
+        render(f"{{{{ lines|map(attribute='nmae')|map('{name}')|join }}}}", lines=[{"name": "Tea"}])
+
+
 def test_long_condition_with_missing_fields(render):
     """It also works beside a value such as "0.00", which makes the rewritten condition longer."""
     source = "{% if (a.g and a.g.n) or (a.h and a.h.n) or (a.k and a.k.n) or a.t %}yes{% endif %}"
