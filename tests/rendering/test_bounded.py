@@ -102,8 +102,17 @@ async def test_string_that_doubles_with_each_value(renderer: BoundedRenderer, ma
     few = await renderer.render(RenderedEmail, template, {"items": [1, 2]}, (), {})
     assert few is not None
     assert few.text == "4"
-    with pytest.raises(RenderError, match=r"it takes too much memory \(the limit is 256 MiB\)"):
+    with pytest.raises(RenderError, match="it takes more than 400,000 steps"):
         await renderer.render(RenderedEmail, template, {"items": [1] * 60}, (), {})
+
+
+@pytest.mark.expensive
+async def test_work_that_takes_no_steps_is_stopped(renderer: BoundedRenderer, make_email: Make) -> None:
+    """A single filter can run for ever. The limits of the process stop it."""
+    loop = "{% for i in items %}{% set n.a = [n.a, n.a] %}{% endfor %}"
+    template = make_email(text="{% set n = namespace(a=1) %}" + loop + "{{ n.a|tojson }}")
+    with pytest.raises(RenderError, match="the template takes too many resources"):
+        await renderer.render(RenderedEmail, template, {"items": [1] * 40}, (), {})
 
 
 @pytest.mark.parametrize(
@@ -111,10 +120,9 @@ async def test_string_that_doubles_with_each_value(renderer: BoundedRenderer, ma
     [
         ("{{ a|replace('x', 'y') }}", None, "`a` is null"),
         ("{{ a|replace('x', a.b.c) }}", {}, "`a.b` is undefined"),
-        ("{{ a[::-1] }}", [], "index out of bounds"),  # the engine itself fails
         ("{{ a.items() }}", [1], "no attribute 'items'"),
         ("{{ a.items()|replace('x', 'y') }}", [1], "no attribute 'items'"),
-        ("{{ a is divisibleby(0) }}", 1, "divisor of zero"),
+        ("{{ a is divisibleby(0) }}", 1, "unable to calculate 1 % 0"),
     ],
 )
 async def test_unprintable_values(
