@@ -46,6 +46,8 @@ def test_messages_never_repeat_a_value() -> None:
         (r"^\d$", "٣", False),
         (r"^[\]a]+$", "a]", True),
         ("(?s)^.+$", "one\ntwo", True),
+        ("(?is)^a.b$", "A\nB", True),
+        (r"^\(?s\d\)?$", "s٣", False),
     ],
 )
 def test_patterns_follow_ecma_262(pattern: str, text: str, matches: bool) -> None:
