@@ -102,6 +102,12 @@ def test_filter_does_not_hide_a_missing_field(make_email, filters):
     assert [fault.variable for fault in faults] == ["customer.nmae"]
 
 
+@pytest.mark.parametrize("printed", ["item.note|e", "item.note|escape|upper", "item.tags|reverse|e"])
+def test_escaped_missing_field_of_an_earlier_request(render, printed):
+    """A notification that was accepted without the strict checks still goes out, with an empty place."""
+    assert render(f"Dear {{{{ {printed} }}}},") == "Dear ,"
+
+
 @pytest.mark.parametrize(
     "printed",
     [
