@@ -996,6 +996,8 @@ components:
           type: boolean
         guest_name:
           type: string
+        renders_strictly:
+          type: boolean
         topic:
           anyOf:
           - type: string
