@@ -14,7 +14,7 @@ from collections.abc import Collection, Mapping
 from html import unescape
 from typing import Final
 
-from tidings.rendering.engine.filters import babel_locale
+from tidings.rendering.engine.babel_locales import babel_locale
 from tidings.rendering.plaintext.conversion import text_from_rendered_html
 from tidings.rendering.syntax.markup import scan_markup
 from tidings.rendering.syntax.tags import TAGS, Statement

@@ -14,6 +14,7 @@ from babel.dates import format_date, format_datetime, format_time
 from cachetools import LRUCache, cached
 
 from tidings.kit.formats.time_suffixes import split_zone_suffix
+from tidings.rendering.engine.babel_locales import babel_locale
 from tidings.rendering.engine.quoting import short_repr
 
 RECIPIENT_ZONE: Final = "recipient_time_zone"
@@ -83,6 +84,7 @@ class TimeWriter:
     """
 
     def __init__(self) -> None:
+        self._tag = "en"
         self._reader_zone: str | None = None
         self._is_strict = False
         self._adds_zones = True
@@ -94,11 +96,12 @@ class TimeWriter:
         """How often the label of a zone was added, by the zone's names."""
         self._named_by_author: set[str] = set()
 
-    def begin_field(self, reader_zone: str | None, *, strict: bool, for_program: bool) -> None:
-        """Forget the previous field. The reader's time zone is None if it is not known.
+    def begin_field(self, tag: str, reader_zone: str | None, *, strict: bool, for_program: bool) -> None:
+        """Forget the previous field. `tag` is the locale. The reader's time zone is None if it is not known.
 
         `strict` refuses values that can be printed, but not rightly. `for_program`: no zone is added.
         """
+        self._tag = tag
         self._reader_zone = reader_zone
         self._is_strict = strict
         self._adds_zones = not for_program
@@ -113,6 +116,8 @@ class TimeWriter:
 
         The next rendering of the field then has neither fault.
         """
+        if not (self._labels or self._days):
+            return False
         for names, added in self._labels.items():
             if _has_own_name(text, names, added):
                 self._named_by_author.add(names[0])
@@ -124,7 +129,6 @@ class TimeWriter:
     def show(
         self,
         name: str,
-        locale: Locale,
         value: object,
         /,
         format: str | _OMITTED = _OMITTED,  # noqa: A002 - the filter's argument is named so
@@ -136,7 +140,7 @@ class TimeWriter:
         pattern = ("short" if name == "time" else "medium") if format is _OMITTED else format
         clock = self._clocks.get(value)
         text, at, is_day, is_clock, names = _write_time(
-            name, value, pattern, zone, locale, self._reader_zone, clock and clock.tzinfo, self._is_strict
+            name, value, pattern, zone, self._tag, self._reader_zone, clock and clock.tzinfo, self._is_strict
         )
         if at and is_day:
             self._days[value] = at
@@ -154,12 +158,13 @@ def _write_time(  # noqa: PLR0917 - the key of the cache
     value: str | float,
     pattern: str,
     zone: str | _OMITTED | None,
-    locale: Locale,
+    tag: str,
     reader_zone: str | None,
     clock_zone: tzinfo | None,
     strict: bool,  # noqa: FBT001 - a keyword would slow the cache down
 ) -> _Written:
     """The result of the filter `name`. `clock_zone` is the zone in which the value's hour has been shown."""
+    locale = babel_locale(tag)
     shows = _read_format(name, pattern)
     can_be_foreign = shows.is_clock and not shows.has_zone
     if name == "time" and (clock := _parse_time_of_day(value)):
@@ -219,8 +224,9 @@ def may_show_hour(pattern: object) -> bool:
 def _has_own_name(text: str, names: tuple[str, ...], added: int) -> bool:
     """Whether a text names a zone, other than by the labels that were `added`."""
     label = names[0]
-    if any(one in text for one in names if one != label):
-        return True
+    for name in names:
+        if name != label and name in text:
+            return True
     if text.count(label) <= added:
         return False
     # The label can be a part of a word, or of the label of another offset.

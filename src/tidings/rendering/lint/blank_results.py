@@ -28,8 +28,10 @@ def check_not_blank(message: RenderedMessage, form: Form, *, strict: bool) -> No
     With `strict`, an email's HTML also counts as blank if the condition that has emptied the subject stands
     in it too. What remains is then the layout, which only Markdown keeps apart from the text.
     """
+    if isinstance(message, RenderedEmail) and message.subject:
+        return
     match message:
-        case RenderedEmail(subject="") if isinstance(form, EmailForm):
+        case RenderedEmail() if isinstance(form, EmailForm):
             is_layout = strict and form.from_markdown is not True and _shares_condition(form)
             if is_layout or _has_blank_body(message, form):
                 raise UnfitText("subject", f"is empty, and so is the body. {_ADVICE}")

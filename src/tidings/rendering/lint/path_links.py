@@ -13,7 +13,7 @@ _PATH: Final = r" *+(?:https://)?\.{0,2}/(?!/)"
 """The beginning of a path. Markdown puts `https://` before a value without a scheme."""
 _PATH_ADDRESS: Final = re.compile(_PATH)
 _PATH_ATTRIBUTE: Final = re.compile(rf"= *+[\"']?{_PATH}")
-_PATH_IN_JSON: Final = re.compile(rb'" *+\.{0,2}/')
+_PATH_IN_JSON: Final = re.compile(rb'/(?<=[" .]/)')  # beginning with the quotation mark would take longer
 
 
 def may_have_paths(encoded: bytes, source: str) -> bool:

@@ -7,7 +7,7 @@ from html import escape
 from typing import Final
 
 from tidings.rendering.direction import is_right_to_left
-from tidings.rendering.engine.filters import babel_locale
+from tidings.rendering.engine.babel_locales import babel_locale
 from tidings.rendering.lint.source import PREFERENCE_LINKS
 from tidings.rendering.locales import unsubscribe_word
 from tidings.rendering.plaintext.conversion import text_from_html
