@@ -55,6 +55,25 @@ def test_midnight_with_an_hour(read):
     assert read('{{ at|date("d") }}, {{ ' + OWN + " }}", WEST, "2027-03-04T00:00:00Z") == "3, 16:00"
 
 
+@pytest.mark.parametrize(
+    ("at", "zone", "text"),
+    [
+        ("2027-03-04T00:00:00Z", WEST, "3 16:00"),
+        ("2027-03-04T18:00:00+01:00[Europe/Berlin]", EAST, "5 02:00"),
+    ],
+)
+def test_day_in_the_subject(make_email, at, zone, text):
+    """It belongs to the hour in the body. The next email with that value, but without an hour, is its own."""
+    renderer = Renderer()
+    extra = {"recipient_time_zone": zone}
+    template = make_email(subject='{{ at|date("d") }}', text="{% if shown %}{{ " + OWN + " }}{% endif %}.")
+    first, second = (
+        renderer.render(RenderedEmail, template, {"at": at, "shown": shown}, (), extra)
+        for shown in (True, False)
+    )
+    assert (f"{first.subject} {first.text}", second.subject) == (f"{text}.", "4")
+
+
 def test_end_of_time(read):
     """The last second of the calendar has no next day, even in the east."""
     assert read('{{ at|date("y-MM-dd") }}', EAST, "9999-12-31T23:59:59Z") == "9999-12-31"

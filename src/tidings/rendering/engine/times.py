@@ -77,10 +77,11 @@ class _Written(NamedTuple):
 
 
 class TimeWriter:
-    """Writes the dates and times of one field of a message.
+    """Writes the dates and times of one message.
 
     Authors often print the day, the hour and the zone of a time with separate filters, which have to agree.
-    So the writer remembers what it has written. If `revise` finds a conflict, render the field again.
+    So the writer remembers what it has written. If `revise` finds a conflict, render the field again. If
+    `has_stale_day` does, render all fields again.
     """
 
     def __init__(self) -> None:
@@ -89,12 +90,17 @@ class TimeWriter:
         self._is_strict = False
         self._adds_zones = True
         self._days: dict[object, datetime] = {}
-        """For each value whose day was shown without a zone, the time that has that day."""
+        """For each value whose day was shown without a zone, the first time that had that day."""
         self._clocks: dict[object, datetime] = {}
         """For each value that was shown with its hour, the first form in which it was shown."""
         self._labels: dict[tuple[str, ...], int] = {}
         """How often the label of a zone was added, by the zone's names."""
         self._named_by_author: set[str] = set()
+
+    def begin_message(self) -> None:
+        """Forget the previous message."""
+        self._days.clear()
+        self._clocks.clear()
 
     def begin_field(self, tag: str, reader_zone: str | None, *, strict: bool, for_program: bool) -> None:
         """Forget the previous field. `tag` is the locale. The reader's time zone is None if it is not known.
@@ -105,26 +111,22 @@ class TimeWriter:
         self._reader_zone = reader_zone
         self._is_strict = strict
         self._adds_zones = not for_program
-        if self._days or self._clocks or self._labels:
-            self._days.clear()
-            self._clocks.clear()
+        if self._labels:
             self._labels.clear()
             self._named_by_author.clear()
 
     def revise(self, text: str) -> bool:
-        """Whether the field's `text` names a zone twice, or has a day that does not belong to its hour.
-
-        The next rendering of the field then has neither fault.
-        """
-        if not (self._labels or self._days):
-            return False
+        """Whether the field's `text` names a zone twice. Its next rendering then does not."""
         for names, added in self._labels.items():
             if _has_own_name(text, names, added):
                 self._named_by_author.add(names[0])
-        for value, at in self._days.items():
-            if self._clocks.get(value, at).day != at.day:
-                return True
         return bool(self._named_by_author)
+
+    def has_stale_day(self) -> bool:
+        """Whether a day was written before its hour, and does not belong to it. From now on, it does."""
+        return bool(self._days) and any(
+            self._clocks.get(one, at).day != at.day for one, at in self._days.items()
+        )
 
     def show(
         self,
@@ -143,7 +145,7 @@ class TimeWriter:
             name, value, pattern, zone, self._tag, self._reader_zone, clock and clock.tzinfo, self._is_strict
         )
         if at and is_day:
-            self._days[value] = at
+            self._days.setdefault(value, at)
         elif at and is_clock:
             self._clocks.setdefault(value, at)
         if not names or not self._adds_zones or names[0] in self._named_by_author:
