@@ -100,12 +100,12 @@ async def test_lint_warns(folder: Path) -> None:
     _write(folder, "hello/push.de.yaml", "title: Hallo\n")
     _write(folder, "hello/push.en.yaml", "title: Hello\n")
     _write(folder, "due/template.yaml", GENERAL)  # without a sample
-    _write(folder, "due/push.en.yaml", "title: Due\nbody: '{{ due|date(\"dd.mm.yyyy\") }}'\n")
+    _write(folder, "due/push.en.yaml", "title: Due\nbody: '{{ due|date(\"dddd\") }}'\n")
     _write(folder, "hi/template.yaml", GENERAL)
     _write(folder, "hi/push.en.yaml", "title: Hi\nbody: 'Hi {{ person.name }}'\n")
     code, shown = await _run("lint", "--folder", str(folder))
     assert code == 0
-    assert "due/push.en.yaml:2: the body (en) has the date pattern dd.mm.yyyy: mm is the minute" in shown
+    assert "due/push.en.yaml:2: the body (en) has the date pattern dddd: dddd is not a weekday" in shown
     assert "hi/push.en.yaml:2: the body (en) fails for users without `person.name`" in shown
     assert "missing_unsubscribe_link" in shown
     assert "hello/template.yaml: the email is missing in de" in shown

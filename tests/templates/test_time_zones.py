@@ -50,7 +50,13 @@ async def test_time_with_a_zone_and_date_without_one(templates, template_id, ema
 
 @pytest.mark.parametrize(
     ("pattern", "meant"),
-    [("DD.MM.YYYY", "dd.MM.yyyy"), ("MMMM d, YYYY", "MMMM d, yyyy"), ("DD", "dd"), ("MMMM Do", "MMMM d")],
+    [
+        ("DD.MM.YYYY", "dd.MM.yyyy"),
+        ("MMMM d, YYYY", "MMMM d, yyyy"),
+        ("DD", "dd"),
+        ("MMMM Do", "MMMM d"),
+        ("dd.mm.yyyy", "dd.MM.yyyy"),
+    ],
 )
 async def test_day_of_the_year_is_refused(templates, template_id, email, pattern, meant):
     """The error for a version or a draft names the line, and a pattern that can be published."""

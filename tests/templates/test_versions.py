@@ -43,14 +43,14 @@ async def test_publishing_returns_warnings(
     templates: httpx.AsyncClient, template_id: str, email: Body
 ) -> None:
     """The response contains probable mistakes and the template's entity tag."""
-    body = email("{{ due|date('dd.mm.yyyy') }}", text="Hello *|FNAME|*")
+    body = email("{{ due|date('dddd') }}", text="Hello *|FNAME|*")
     published = await templates.put(f"/templates/{template_id}", json=body)
     again = await templates.put(f"/templates/{template_id}", json=body)
     drafted = await templates.put(f"/templates/{template_id}/draft", json=body)
     for answer in (published, again, drafted):
         warnings = {one["field"]: one["message"] for one in answer.json()["warnings"]}
         assert warnings.keys() == {"$.content.en.email.subject", "$.content.en.email.text"}
-        assert "mm is the minute" in warnings["$.content.en.email.subject"]
+        assert "dddd is not a weekday" in warnings["$.content.en.email.subject"]
     read = await templates.get(f"/templates/{template_id}")
     assert (read.headers["etag"], read.json()["warnings"]) == (published.headers["etag"], [])
 

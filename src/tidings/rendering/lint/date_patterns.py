@@ -39,11 +39,11 @@ class MistakenPattern:
 
     @property
     def is_refused(self) -> bool:
-        """Whether it prints the day of the year or the week's year by mistake.
+        """Whether it prints the day of the year or the week's year by mistake, or swaps month and minute.
 
-        Those look right on some days, so an author's test does not show the mistake.
+        Those look right at some times, so an author's test does not show the mistake.
         """
-        return _count_year_fields(self.pattern) > _count_year_fields(self.instead)
+        return _list_confusable_fields(self.pattern) != _list_confusable_fields(self.instead)
 
     def describe(self) -> str:
         """The mistake and its correction, to follow "has" in a message."""
@@ -111,10 +111,10 @@ def _check_date_pattern(pattern: str) -> MistakenPattern | None:
     return MistakenPattern(pattern, "; ".join(dict.fromkeys(reasons)), "".join(written)) if reasons else None
 
 
-def _count_year_fields(pattern: str) -> int:
-    """The number of letters that stand for the day of the year or the week's year."""
-    unquoted = "".join(piece for piece in _PIECES.findall(pattern) if not piece.startswith("'"))
-    return unquoted.count("D") + unquoted.count("Y")
+def _list_confusable_fields(pattern: str) -> list[str]:
+    """The letters that stand for the day of the year, the week's year, the month or the minute."""
+    fields = (piece for piece in _PIECES.findall(pattern) if not piece.startswith("'"))
+    return [letter for piece in fields for letter in piece if letter in "DYMm"]
 
 
 def _split_fields(piece: str) -> list[str]:
