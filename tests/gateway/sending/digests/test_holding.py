@@ -143,6 +143,14 @@ async def test_ready_made_digest_holds_only_what_it_shows(comments):
     assert await comments.states(*events) == [("accepted", None)] * 2 + [WAITING] * 3
 
 
+async def test_ready_made_digest_holds_only_what_it_prints_rightly(comments):
+    """An object, or a path as the link of an email, would be wrong in the digest, so they go alone."""
+    await use_activity_digest(comments)
+    wrong = [{"text": "Hi", "title": {"id": 7}}, {"text": "Hi", "comment": "Hi", "url": "/documents/17"}]
+    events = [(await comments.send(variables=one))[0] for one in wrong]
+    assert await comments.states(*events) == [("accepted", None)] * 2
+
+
 async def test_waiting_event_that_the_digest_cannot_show(comments, open_quiet):
     """If such a notification waits already, it is sent alone when the others are combined."""
     events = await comments.send()

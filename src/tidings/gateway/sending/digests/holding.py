@@ -56,6 +56,13 @@ class DigestPolicy(NamedTuple):
         """Whether a digest would say anything about a notification that has values for these variables."""
         return channel not in self.shown or not self.shown[channel].isdisjoint(names)
 
+    def can_print(self, message: DeliveryMessage) -> bool:
+        """Whether a digest would print a notification rightly: no object, and no path as an email's link."""
+        shown = {name: message.variables.get(name) for name in self.shown.get(message.channel, ())}
+        url = shown.get("url")
+        is_path = message.channel is Channel.EMAIL and isinstance(url, str) and url.startswith("/")
+        return not (is_path or any(isinstance(one, dict) for one in shown.values()))
+
     def can_include(self, message: DeliveryMessage) -> bool:
         """Whether a digest can contain a notification."""
         return message.channel in self.channels and has_only_sender(message.email)
@@ -237,6 +244,7 @@ def _hold_rows(rows: Sequence[NewRow], contact: Contact | None, policy: DigestPo
             period is not Frequency.NOW
             and policy.can_include(message)
             and policy.can_show(message.channel, _names_with_values(message))
+            and policy.can_print(message)
             and not (row.fallback_id and contact and _needs_fallback(category, contact, message))
         ):
             if row.send_at:
