@@ -156,7 +156,7 @@ class Attachments:
             self._outbound, attachment.url, limit_bytes=self._limit_bytes, on_size=on_size
         )
         if isinstance(found, DownloadedFile):
-            if found.is_page and (refusal := refuse_page(attachment.content_type)):
+            if refusal := refuse_page(attachment.content_type, found.page_types):
                 return _build_failure(attachment, refusal.why)
             return _build_attached_file(attachment, found.content)
         if not found.is_temporary:

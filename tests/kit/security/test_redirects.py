@@ -13,7 +13,7 @@ from tidings.kit.security.downloads import MAX_REDIRECTS, DownloadedFile, Failed
 from tidings.kit.security.outbound import TooLarge, open_outbound
 
 LIMIT = 1_000
-FILE = DownloadedFile(b"%PDF", is_page=False)
+FILE = DownloadedFile(b"%PDF")
 LOGIN = f"ada:{SIGNATURE}%2F"
 AUTHORIZATION = b"Authorization: Basic " + b64encode(f"ada:{SIGNATURE}/".encode())
 

@@ -1,5 +1,6 @@
 """Downloads the file behind an attachment's URL, for the gateway and for the email service."""
 
+from codecs import BOM_UTF8
 from dataclasses import dataclass
 from http import HTTPStatus
 from time import monotonic
@@ -32,15 +33,16 @@ _REDIRECTS: Final = frozenset(
 )
 _PAGE_TYPES: Final = frozenset({"text/html", "application/xhtml+xml"})
 _TEXT_TYPES: Final = ("text/", "application/xhtml+xml", "application/xml", "application/json")
+_MARKUP_TYPES: Final = ("text/html", "text/plain", "text/xml", "application/xhtml+xml", "application/xml")
 _SNIFFED_BYTES: Final = 1024
 
 
 @dataclass(frozen=True, slots=True)
 class DownloadedFile:
-    """The body of a response with the status 200. See `refuse_page` for `is_page`."""
+    """The body of a response with the status 200. If it is a web page, it fits only the `page_types`."""
 
     content: bytes
-    is_page: bool
+    page_types: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +86,7 @@ async def download_file(
         except Unreachable as error:
             return _note_redirect(FailedDownload(str(error), is_temporary=True), redirects)
         if fetched.status == HTTPStatus.OK:
-            return DownloadedFile(fetched.body, _is_page(fetched))
+            return DownloadedFile(fetched.body, _list_page_types(fetched))
         if fetched.status not in _REDIRECTS or not fetched.headers.get("Location"):
             return _note_redirect(_describe_status(fetched.status), redirects)
         needs_https = needs_https or exact_url(url).scheme == "https"
@@ -95,9 +97,9 @@ async def download_file(
     return FailedDownload(f"its server redirects more than {MAX_REDIRECTS} times")
 
 
-def refuse_page(content_type: str) -> FailedDownload | None:
-    """Why a web page cannot be an attachment of this type; None for text, which a page can be."""
-    if content_type.lower().startswith(_TEXT_TYPES):
+def refuse_page(content_type: str, page_types: tuple[str, ...]) -> FailedDownload | None:
+    """Why a download with these `page_types` cannot be an attachment of this type; None if it can."""
+    if not page_types or content_type.lower().startswith(page_types):
         return None
     return FailedDownload("its server responded with a web page, such as a sign-in form, instead of the file")
 
@@ -116,11 +118,12 @@ def _resolve_location(url: str, location: str) -> str:
     return str(target)
 
 
-def _is_page(fetched: Fetched) -> bool:
+def _list_page_types(fetched: Fetched) -> tuple[str, ...]:
     # A script that sets no type labels even a real file as HTML, as PHP does.
-    beginning = fetched.body[:_SNIFFED_BYTES]
-    is_binary = b"\0" in beginning or beginning.lstrip().startswith(b"%PDF")
-    return fetched.content_type in _PAGE_TYPES and not is_binary
+    beginning = fetched.body[:_SNIFFED_BYTES].removeprefix(BOM_UTF8).lstrip()
+    if fetched.content_type not in _PAGE_TYPES or b"\0" in beginning or beginning.startswith(b"%PDF"):
+        return ()
+    return _MARKUP_TYPES if beginning.startswith(b"<") else _TEXT_TYPES
 
 
 def _describe_status(status: int) -> FailedDownload:

@@ -110,7 +110,8 @@ async def test_redirect_to_a_private_server(gateway, files, new_body):
         ({"filename": "report.html", "content_type": "application/pdf"}, False),
         ({"filename": "report.html"}, True),
         ({"filename": "report.txt"}, True),
-        ({"filename": "report.json"}, True),
+        ({"filename": "report.json"}, False),
+        ({"filename": "report.csv"}, False),
         ({"filename": "report", "content_type": "Text/HTML; charset=utf-8"}, True),
     ],
 )
@@ -123,6 +124,14 @@ async def test_web_page_is_only_attached_as_text(gateway, files, new_body, names
     if not is_accepted:
         assert [one["field"] for one in response.json()["errors"]] == ["$.email.attachments[1].url"]
         assert "a web page" in response.json()["detail"]
+
+
+async def test_table_that_is_labelled_as_html(gateway, files, new_body):
+    """A text without markup can be a table, but not a PDF."""
+    url = files.add_page(b"name,email\nAda,<ada@example.com>").url
+    for filename, status in {"report.csv": 202, "report.pdf": 422}.items():
+        body = new_body(email={"attachments": [{"filename": filename, "url": url}]})
+        assert (await gateway.post(PATH, json=body)).status_code == status
 
 
 @pytest.mark.parametrize("content", [b"%PDF-1.7", b"\n%PDF-1.4", b"PK\3\4\x14\0", b"\x89PNG\r\n\x1a\n\0"])

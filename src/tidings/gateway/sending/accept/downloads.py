@@ -58,7 +58,7 @@ class AttachmentUnavailable(Unavailable):
 class _StoredFile(NamedTuple):
     id: UUID
     size: int
-    is_page: bool
+    page_types: tuple[str, ...]
 
 
 _Outcome = _StoredFile | FailedDownload | TooLarge | Unavailable
@@ -196,7 +196,7 @@ class Downloader:
                 # Several attachments can share the file, so only their messages have its names.
                 file = AttachmentFile(new_id(), "", ANY_BYTES, None, found.content)
                 await self._store.add_unused(file)
-                return _StoredFile(file.id, len(found.content), found.is_page)
+                return _StoredFile(file.id, len(found.content), found.page_types)
         except TimeoutError:
             why = f"the downloads of the request took more than {DOWNLOAD_SECONDS:g} s"
             return FailedDownload(why, is_temporary=True)
@@ -225,7 +225,7 @@ def _with_stored_files(
         match outcome:
             case None:
                 taken.append(one)
-            case _StoredFile(is_page=True) if refusal := refuse_page(one.content_type):
+            case _StoredFile() if refusal := refuse_page(one.content_type, outcome.page_types):
                 errors.append(_download_error(index, one, refusal))
             case _StoredFile():
                 taken.append(replace(one, url=None, id=outcome.id, size=outcome.size))
