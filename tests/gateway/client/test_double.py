@@ -79,7 +79,7 @@ def incomplete_calls():
         (SEND, note | {"topic": "issue:17", "user_id": None}, "missing_recipient"),
         (SEND, note | {"topic": "issue:17", "to": {"followers": True}}, None),
         (SEND, note | {"to": {"followers": True}}, "invalid_request"),
-        (SEND, to | {"template_id": "welcome", "category": "general"}, "invalid_request"),
+        (SEND, to | {"template_id": "welcome", "variables": {"name": "Ada"}, "category": "general"}, None),
         (SEND, to | {"template_id": "welcome", "confidential": True}, "invalid_request"),
         (SEND, to | note | {"channel": "email", "also": ["push"]}, "invalid_request"),
         (SEND, note | {"to": {"external_id": "None", "email": fresh_address()}}, "invalid_request"),

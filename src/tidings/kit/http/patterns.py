@@ -61,6 +61,9 @@ WORDS = {
     ),
     r"^[0-9a-f]{12}(?!\n)$": "of 12 hexadecimal digits, as the `group` of a dead letter has it",
     r"^https?://[^\s\x00-\x1f\x7f]+(?!\n)$": "that is an http or https URL without spaces",
+    r"^https?://[^\s\x00-\x1f\x7f][^\s\x00-\x1f\x7f/]*(/[^\x00-\x1f\x7f]*)?(?!\n)$": (
+        "that is an http or https URL on one line, without a space in its host"
+    ),
     r"^https://[^\s\x00-\x1f\x7f]+(?!\n)$": "that is an https URL without spaces",
     r"^#[0-9A-Fa-f]{6}(?!\n)$": "that is a colour of six hexadecimal digits, such as #0a7f5a",
     r"^(https://|http://(localhost|127\.0\.0\.1|\[::1\])[:/])": (

@@ -138,7 +138,7 @@ async def test_newest_template_version_is_checked_and_pinned(
 async def test_deeply_nested_variables(gateway: httpx.AsyncClient, new_body: NewBody, levels: int) -> None:
     """Deeply nested variables are accepted or refused as unreadable. No depth causes an internal error."""
     deep = '{"a":' * levels + "1" + "}" * levels
-    body = json.dumps(new_body()).replace('"Ada"', deep)
+    body = json.dumps(new_body()).replace('"Ada"', f'"Ada", "order": {deep}')
     headers = {"Content-Type": "application/json"}
     response = await gateway.post("/v1/notifications", content=body, headers=headers)
     if response.status_code == 202:
