@@ -196,9 +196,6 @@ async def test_template_that_exhausts_time_or_memory(
 
 
 TOO_MUCH = {
-    "a string that doubles": {
-        "text": "{% set n = namespace(a='a') %}{% for _ in range(40) %}{% set n.a = n.a ~ n.a %}{% endfor %}"
-    },
     "nested branches": {"text": "{% if a %}" + "{% elif b %}" * 30_000 + "{% endif %}"},
     "a long sum": {"text": "{{ a" + "+a" * 100_000 + " }}"},
 }
@@ -214,6 +211,18 @@ async def test_too_costly_template_is_rejected(
     published = await templates.post("/templates", json={"id": fresh_id(), **body})
     drafted = await templates.post("/templates?draft=true", json={"id": fresh_id(), **body})
     assert refusal(published) == refusal(drafted) == (422, "template_too_costly", [])
+
+
+async def test_string_that_doubles_is_stopped(
+    templates: httpx.AsyncClient, fresh_id: Callable[[], str], email: Body
+) -> None:
+    """The limit of steps stops a growing text before it exhausts memory."""
+    template_id = fresh_id()
+    source = "{% set n = namespace(a='a') %}{% for _ in range(40) %}{% set n.a = n.a ~ n.a %}{% endfor %}"
+    await templates.post("/templates", json={"id": template_id, **email(text=source)})
+    rendered = await templates.post(f"/templates/{template_id}/render", json={})
+    assert refusal(rendered)[:2] == (422, "render_failed")
+    assert "steps" in rendered.json()["detail"]
 
 
 async def test_templates_only_access_variables(
