@@ -1,7 +1,6 @@
 """Settings of the email service."""
 
 import re
-from email.utils import parseaddr
 from functools import partial
 from pathlib import Path
 from typing import Annotated, Literal
@@ -141,7 +140,7 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
 
     def concerns(self) -> dict[str, str]:
         providers = self.providers()
-        domain = parseaddr(self.sender)[1].rpartition("@")[2]
+        domain = sender_address(self.sender).address.rpartition("@")[2]
         concerns = {**super().concerns(), **simulator_concerns(providers)}
         replaceable = {
             "TIDINGS_EMAIL_SMTP_HOST": self.smtp_host,
