@@ -8,6 +8,7 @@ import aiohttp
 import click
 
 from tidings.client.http import Answer, problem_of
+from tidings.kit.tls import https_context
 
 RETRY_WINDOW_SECONDS: Final = 240.0
 """For how many seconds requests are repeated while none gets through: less than a service token lasts."""
@@ -20,7 +21,8 @@ def open_repeating_session() -> aiohttp.ClientSession:
 
     A write may have succeeded despite such a response, so callers must expect that its object exists.
     """
-    return aiohttp.ClientSession(middlewares=[_Repeater()])
+    connector = aiohttp.TCPConnector(ssl=https_context())
+    return aiohttp.ClientSession(connector=connector, middlewares=[_Repeater()])
 
 
 class _Repeater:

@@ -21,6 +21,7 @@ from yarl import URL
 
 from tidings.kit.security.public_addresses import is_public
 from tidings.kit.telemetry.tracing.calls import client_trace_configs
+from tidings.kit.tls import https_context
 
 _CHUNK_BYTES: Final = 64 * 1024
 _MAX_URL_CHARS: Final = 8_000
@@ -130,6 +131,7 @@ async def open_outbound(
     """
     connector = aiohttp.TCPConnector(
         limit=connections,
+        ssl=https_context(),
         # Do not cache names, because a cached address would only be checked once. Connections are kept open,
         # so few names are looked up twice.
         use_dns_cache=False,

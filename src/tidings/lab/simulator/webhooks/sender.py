@@ -13,6 +13,7 @@ import aiohttp
 import msgspec
 
 from tidings.kit.ids import now
+from tidings.kit.tls import https_context
 from tidings.lab.simulator.emails import ArrivedEmail, headers_of
 from tidings.lab.simulator.journal import Journal
 from tidings.lab.simulator.providers.aws.sns import Sns, SnsTarget
@@ -184,7 +185,8 @@ class WebhookSender:
     async def running(self) -> AsyncIterator[None]:
         """Send the events of announced emails while the context is open."""
         timeout = aiohttp.ClientTimeout(total=TIMEOUT)
-        async with aiohttp.ClientSession(timeout=timeout) as self._session:
+        connector = aiohttp.TCPConnector(ssl=https_context())
+        async with aiohttp.ClientSession(connector=connector, timeout=timeout) as self._session:
             workers = [asyncio.create_task(self._run_jobs()) for _ in range(WORKERS)]
             try:
                 yield
