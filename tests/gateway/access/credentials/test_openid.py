@@ -180,7 +180,8 @@ async def test_roles_in_the_userinfo_response(
 
 async def test_rejected_userinfo_call(gateway: httpx.AsyncClient, provider: OpenIdProviderProcess) -> None:
     """If the provider rejects the access token, the error names the rejection instead of an outage."""
-    body = {"id_token": await provider.id_token("eve"), "nonce_secret": SECRET, "access_token": "unknown"}
+    token = await provider.id_token("person-without-groups")
+    body = {"id_token": token, "nonce_secret": SECRET, "access_token": "unknown"}
     answer = await gateway.post(SIGN_IN, json=body)
     assert status_and_code(answer) == (503, "openid_unavailable")
     assert "provider rejects the request" in answer.json()["detail"]
