@@ -3,6 +3,7 @@
 The tests share one file, because each file starts an email service and a gateway.
 """
 
+import asyncio
 import base64
 from datetime import timedelta
 from typing import Any
@@ -112,6 +113,18 @@ async def test_notification_is_sent_again_once(
     async with admin.transaction():
         await redact(admin, [UUID(again["id"])], erased=False)
     assert (await caller.get(f"/v1/notifications/{again['id']}")).json()["note"] is None
+
+
+async def test_repeats_with_the_same_view_send_one(caller, explained, plain) -> None:
+    """Of concurrent requests that have seen the same repeats, one sends. The next must have seen that one."""
+    original = await sent_id(caller, explained, plain)
+    path = f"/v1/notifications/{original}/repeat"
+    seen = original
+    for _ in range(2):
+        responses = await asyncio.gather(*(caller.post(path, json={"newest_seen": seen}) for _ in range(5)))
+        made, *refused = sorted(responses, key=lambda one: one.status_code)
+        assert [one.json().get("code") for one in refused] == ["already_sent"] * 4
+        seen = made.raise_for_status().json()["id"]
 
 
 async def test_repeat_shares_attachments(
