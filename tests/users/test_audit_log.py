@@ -275,7 +275,7 @@ async def test_entry_names_changed_fields_without_values(users: httpx.AsyncClien
     await users.put(f"/users/{user_id}/preferences", json={"push": False})
     logged = [(entry["action"], entry["detail"]) for entry in await entries(users, subject=user_id)]
     assert logged == [
-        ("preferences.changed", {"fields": ["push"]}),
+        ("preferences.changed", {"fields": ["push"], "turned_off": ["push"]}),
         ("user.changed", {"fields": ["locale", "attributes"]}),
         ("user.created", {"fields": ["name", "email", "locale"]}),
     ]
