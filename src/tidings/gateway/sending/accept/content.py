@@ -92,7 +92,7 @@ class ContentChecks:
         email = email or (
             ResolvedEmailOptions()
             if request.email is None
-            else resolve_email_options(request.email, channels)
+            else resolve_email_options(request.email, channels, caller.owner)
         )
         _check_fields(request, channels)
         if request.template_id is None:
