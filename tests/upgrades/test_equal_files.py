@@ -13,7 +13,9 @@ from support.polling import eventually
 from support.servers import create_database, provision
 from support.serving import SERVICE_PROCESSES
 from support.timeouts import TIMEOUT
+from tidings.gateway.notifications.storage.attachments import UNUSED, AttachmentFile
 from tidings.kit.ids import new_id, now
+from tidings.kit.postgres.migrations import migrate
 from upgrades.conftest import EIGHTH_FORMAT
 from upgrades.installation import API_KEY, open_installation
 from upgrades.third_format import NEWS, call, has
@@ -93,3 +95,24 @@ async def test_earlier_gateway_sends_a_shared_file(installation, process_of_then
         for one in ids:
             await eventually(partial(has, http, f"notifications/{one}", "status", "sent"))
     assert await admin.fetchval("select count(*) from attachments") == 2
+
+
+@pytest.mark.parametrize("release", [EIGHTH_FORMAT])
+async def test_earlier_gateway_deletes_unused_files(installation, process_of_then, admin):
+    """It deletes the download of a rejected request, and keeps one whose request may still commit."""
+    await migrate(installation.settings["gateway"].database_url, "gateway", "tidings.gateway")
+    for content, age in ((b"rejected", timedelta(hours=1)), (b"waiting", timedelta())):
+        await admin.execute(
+            "insert into attachments (id, notification_id, filename, content_type, content, stored_at)"
+            " values ($1, $2, '', '', $3, now() - $4::interval)",
+            AttachmentFile.of_owner("shop", content).id,
+            UNUSED,
+            content,
+            age,
+        )
+    await installation.start(process_of_then, "gateway")
+
+    async def has_only_the_waiting_file():
+        return await admin.fetchval("select array_agg(content) from attachments") == [b"waiting"]
+
+    await eventually(has_only_the_waiting_file)
