@@ -2,6 +2,7 @@
 
 import signal
 import struct
+from collections.abc import Sequence
 from enum import StrEnum
 
 import msgspec
@@ -27,14 +28,10 @@ class LimitExceeded(Exception):
 
 
 class ProcessLimits(msgspec.Struct, frozen=True, kw_only=True):
-    """Limits for each call: seconds of CPU time, and bytes of memory in addition to those at the start.
-
-    If the container's memory is full, the kernel ends an `expendable` call before any other process.
-    """
+    """Limits for each call: seconds of CPU time, and bytes of memory in addition to those at the start."""
 
     seconds: float
     memory: int
-    expendable: bool = False
 
     def explain(self, cause: Cause) -> str:
         """Why a call was stopped, with the limit that it exceeded."""
@@ -45,6 +42,13 @@ class ProcessLimits(msgspec.Struct, frozen=True, kw_only=True):
                 return f"{cause} (the limit is {self.memory // 1024**2} MiB)"
             case Cause.DEPTH:
                 return cause
+
+
+class ForkRequest(msgspec.Struct, frozen=True):
+    """Asks the fork server for a process with these `limits`, which has imported the modules in `preload`."""
+
+    limits: ProcessLimits
+    preload: Sequence[str]
 
 
 def cause_of(number: int) -> Cause:

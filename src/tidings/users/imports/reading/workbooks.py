@@ -28,7 +28,7 @@ from tidings.users.imports.reading.sheets import Sheet
 
 MAX_PACKED = 16 * 1024 * 1024
 MAX_UNPACKED = 128 * 1024 * 1024
-LIMITS = ProcessLimits(seconds=8, memory=WORKBOOK_BYTES, expendable=True)
+LIMITS = ProcessLimits(seconds=8, memory=WORKBOOK_BYTES)
 """The gateway waits ten seconds for the columns of a sheet."""
 
 _ROWS = msgspec.json.Decoder(Cells)
