@@ -13,7 +13,7 @@ from tidings.kit.errors import Unavailable
 from tidings.kit.subprocesses.fork_server import ForkServer, open_fork_server
 from tidings.kit.subprocesses.limits import HEAD, ForkRequest, ProcessLimits
 
-IDLE_SECONDS = 10.0
+IDLE_SECONDS = 5.0
 """A process ends after so long without a call, which frees its memory."""
 MAX_ATTEMPTS = 3
 """If processes are killed together, a call can meet both an idle one and the dying fork server."""

@@ -15,7 +15,7 @@ import traceback
 from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
-from typing import NoReturn
+from typing import NamedTuple, NoReturn
 
 import msgspec
 
@@ -33,16 +33,23 @@ STACK = 4 * 1024 * 1024
 STDIN = 0
 STDERR = 2
 MAX_FORK_REQUEST_BYTES = 64 * 1024
-GROWTH_KIB = 32 * 1024
+MAX_KEPT_BYTES = 16 * 1024 * 1024
+"""A process that has grown by more after a call is replaced."""
 IDLE_FACTOR = 20
 """A call may take this many times its CPU time, because others also use the processors."""
+
+
+class _Memory(NamedTuple):
+    """The bytes of a process. The kernel cannot reclaim the `anonymous` ones."""
+
+    virtual: int
+    anonymous: int
 
 
 def main() -> None:
     """Fork for each request on standard input, until that ends or the server is idle."""
     _close_inherited_files()
     os.dup2(STDERR, 1)  # for the output of libraries
-    os.nice(5)  # delivering messages has priority
     with suppress(OSError):  # If the container's memory is full, the kernel ends these processes first.
         Path("/proc/self/oom_score_adj").write_text("1000", encoding="ascii")
     keep_large_blocks_apart()
@@ -84,6 +91,7 @@ def _has_children() -> bool:
 
 def _supervise_calls(limits: ProcessLimits, connection: socket.socket) -> NoReturn:
     """Respond for calls that have killed their process. After any other end, the connection is closed."""
+    os.nice(5)  # delivering messages has priority
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     is_in_call = mmap.mmap(-1, 1)  # one byte that the forks share with this process
     while True:
@@ -113,9 +121,9 @@ def _serve_calls(limits: ProcessLimits, connection: socket.socket, is_in_call: m
     os.dup2(os.open(os.devnull, os.O_WRONLY), STDERR)  # the response already says how a call ended
     _, longest = resource.getrlimit(resource.RLIMIT_STACK)
     resource.setrlimit(resource.RLIMIT_STACK, (STACK, longest))
-    max_bytes = _virtual_memory_bytes() + limits.memory
+    at_start = _read_memory()
+    max_bytes = at_start.virtual + limits.memory
     resource.setrlimit(resource.RLIMIT_AS, (max_bytes, max_bytes))
-    enough = _peak_memory_kib() + GROWTH_KIB
     requests = connection.makefile("rb")
     while head := requests.read(HEAD.size):
         request = requests.read(*HEAD.unpack(head))
@@ -127,7 +135,8 @@ def _serve_calls(limits: ProcessLimits, connection: socket.socket, is_in_call: m
         signal.setitimer(signal.ITIMER_REAL, 0)
         is_in_call[0] = False
         _write_response(connection, response)
-        if _peak_memory_kib() > enough:
+        del request, response
+        if _read_memory().anonymous > at_start.anonymous + MAX_KEPT_BYTES:
             os._exit(RECYCLE_EXIT_CODE)
     os._exit(0)
 
@@ -151,14 +160,10 @@ def _write_response(connection: socket.socket, response: bytes) -> None:
         connection.sendall(response)
 
 
-def _virtual_memory_bytes() -> int:
+def _read_memory() -> _Memory:
     with open("/proc/self/statm", encoding="ascii") as sizes:  # noqa: PTH123 - as fast as it gets
-        return int(sizes.read().split()[0]) * resource.getpagesize()
-
-
-def _peak_memory_kib() -> int:
-    """The highest memory use so far, in KiB."""
-    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+        virtual, resident, of_files, *_ = (int(pages) * mmap.PAGESIZE for pages in sizes.read().split())
+    return _Memory(virtual, anonymous=resident - of_files)
 
 
 if __name__ == "__main__":

@@ -18,7 +18,7 @@ from tidings.kit.concurrency.turns import WORKBOOK_BYTES, Demand, Turns, estimat
 from tidings.kit.errors import suggest
 from tidings.kit.heap import return_free_memory
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
-from tidings.kit.subprocesses.pool import ProcessPool, open_pool
+lazy from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 from tidings.users.imports.advice import advise
 from tidings.users.imports.batches import Report, note
 from tidings.users.imports.lines import MAX_BYTES, UNCALCULATED, TooLargeImport, UnreadableImport
