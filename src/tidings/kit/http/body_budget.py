@@ -6,7 +6,7 @@ Anyone can post a webhook, and its signature can only be checked after its whole
 from statistics import fmean
 from typing import Protocol
 
-MAX_ANONYMOUS_BYTES = 16 * 1024 * 1024
+from tidings.kit.concurrency.memory_shares import MAX_ANONYMOUS_BYTES
 
 
 class Body(Protocol):

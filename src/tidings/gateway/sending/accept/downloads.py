@@ -22,6 +22,7 @@ from tidings.gateway.notifications.storage.attachments import AttachmentFile, At
 from tidings.gateway.sending.accept.email_options import ANY_BYTES
 from tidings.kit.concurrency.background import TaskSet, stop_supervised
 from tidings.kit.concurrency.fair_queuing import FairSemaphore, current_traffic_class
+from tidings.kit.concurrency.memory_shares import MAX_DOWNLOADS_BYTES
 from tidings.kit.errors import ContentTooLarge, FieldFault, ProblemError, Unavailable, invalid_field
 from tidings.kit.ids import new_id
 from tidings.kit.security.downloads import DOWNLOAD_SECONDS, FailedDownload, download_file, refuse_page
@@ -32,7 +33,7 @@ MAX_DOWNLOADS: Final = 100
 """Downloads at the same time, for each priority."""
 MAX_DOWNLOADS_OF_REQUEST: Final = 50
 """The share of one HTTP request, so that a batch with a slow server leaves room for other requests."""
-MAX_LARGE_MEBIBYTES: Final = 20
+MAX_LARGE_MEBIBYTES: Final = MAX_DOWNLOADS_BYTES // 2**20
 """The memory for downloads of more than `LARGE_BYTES`, for each priority. Storing a file needs it thrice."""
 LARGE_BYTES: Final = 256 * 1024
 MAX_STORED_URL_CHARS: Final = 2_000
