@@ -187,6 +187,12 @@ async def test_idle_processes_end():
             await eventually(lambda: not any(map(psutil.pid_exists, pids)))  # noqa: B023 - it is awaited here
 
 
+async def test_process_that_has_grown_is_replaced(pool: ProcessPool):
+    """Memory that a call leaves behind comes back even if the pool is never idle."""
+    grown = await pool.run(eval, "setattr(os := __import__('os'), 'kept', b'x' * 2**25) or os.getpid()")
+    assert await pool.run(os.getpid) != grown
+
+
 async def test_pools_share_their_fork_server():
     """The pools of one process load Python once, and each keeps its own limits."""
     with sharing():
