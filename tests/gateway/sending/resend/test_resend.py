@@ -138,13 +138,15 @@ async def test_repeat_shares_attachments(
     one = response.json()["id"]
     content = (await caller.get(f"/v1/notifications/{one}/content")).json()
     assert [(file["filename"], file["size"]) for file in content["files"]] == [("terms.txt", 19)]
-    await admin.execute("delete from attachment_uses where notification_id = $1", UUID(one))
+    async with admin.transaction():  # 1.4 recorded no use, and a trigger would delete the file with it
+        await admin.execute("set local session_replication_role = replica")
+        await admin.execute("delete from attachment_uses where notification_id = $1", UUID(one))
     again = (await caller.post(f"/v1/notifications/{one}/repeat")).json()["id"]
     assert await stored_files(admin, again) == [b"All rights reserved"]
     async with admin.transaction():
         await redact(admin, [UUID(again)], erased=False)
     assert await stored_files(admin, one) == [b"All rights reserved"]
-    await admin.execute("delete from attachments where notification_id = $1", UUID(one))
+    await admin.execute("delete from attachment_uses where notification_id = $1", UUID(one))
     refused = await caller.post(f"/v1/notifications/{one}/repeat")
     assert (refused.status_code, refused.json()["code"]) == (409, "content_lost")
 
