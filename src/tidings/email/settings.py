@@ -23,6 +23,7 @@ from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.providers.smtp.server import IMPLICIT_TLS_PORT
 from tidings.email.senders.domains import EmailDomainConfig, open_domain
 from tidings.email.senders.sender import EmailSenders
+from tidings.kit.concurrency.memory_shares import MAX_EMAIL_FILES_BYTES
 from tidings.kit.formats.pasted_values import find_paste_mistake
 from tidings.kit.mail.addresses import UnusableAddress, ascii_domain, sender_address
 from tidings.kit.memory_files import find_source
@@ -119,7 +120,7 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
             "15",
             ge=10,
         ),
-    ] = 15
+    ] = MAX_EMAIL_FILES_BYTES // 2**20
 
     def __post_init__(self) -> None:
         """Convert the sender to a form that all programs read correctly, whatever its name contains.
