@@ -24,6 +24,7 @@ from tidings.gateway.sending.accept.acceptance import (
 from tidings.gateway.sending.accept.dry_runs import DryRunner
 from tidings.gateway.sending.accept.reading import decode_files, read_notification
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
+from tidings.gateway.sending.accept.shedding import LoadShedder
 from tidings.kit.concurrency.fair_queuing import current_traffic_class
 from tidings.kit.concurrency.turns import SEND_BYTES, Demand
 from tidings.kit.errors import ContentTooLarge, Problem
@@ -109,6 +110,7 @@ async def send_notification(
     request: Request[Principal, None, State],
     acceptance: NamedDependency[RequestAcceptor],
     dry_runs: NamedDependency[DryRunner],
+    shedder: NamedDependency[LoadShedder],
     idempotency_key: IdempotencyKey = None,
     *,
     dry_run: DryRunFlag = False,
@@ -125,10 +127,11 @@ async def send_notification(
     key = None if idempotency_key is None else read_key(idempotency_key)
     usage = usage_of(request)
     one = Submission(notification, key, request.user, usage)
-    if dry_run or is_dry_run(request):
-        current_traffic_class.set(one.traffic_class)
-        return Response(await dry_runs.run(notification, key, request.user, usage), status_code=200)
-    accepted = await acceptance.accept(one)
+    with shedder.admitting(one.traffic_class, one.named_recipients):
+        if dry_run or is_dry_run(request):
+            current_traffic_class.set(one.traffic_class)
+            return Response(await dry_runs.run(notification, key, request.user, usage), status_code=200)
+        accepted = await acceptance.accept(one)
     return Response(accepted.response, status_code=202, headers=accepted_headers(accepted))
 
 

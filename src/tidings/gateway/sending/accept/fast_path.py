@@ -26,9 +26,10 @@ from tidings.gateway.sending.accept.acceptance import Acceptance, Outcome, Reque
 from tidings.gateway.sending.accept.api import PATH, SCOPE, accepted_headers
 from tidings.gateway.sending.accept.downloads import has_links
 from tidings.gateway.sending.accept.reading import BaseNotification
+from tidings.gateway.sending.accept.shedding import LoadShedder
 from tidings.kit.concurrency.background import TaskSet
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.errors import ProblemError
+from tidings.kit.errors import Overloaded, ProblemError
 from tidings.kit.http.fast_path import FastPathRequest, FastPathResponse, fall_back, respond_to
 from tidings.kit.http.json_bodies import decode_json, read_as
 from tidings.kit.http.problems import render_problem
@@ -51,9 +52,16 @@ _HOST = re.compile(rb"[\w.:\[\]-]+")
 class AcceptFastPath:
     """Handles simple requests to notify without the web framework, exactly as `send_notification` would."""
 
-    def __init__(self, authenticator: Authenticator, acceptor: RequestAcceptor, limits: CallerLimits) -> None:
+    def __init__(
+        self,
+        authenticator: Authenticator,
+        acceptor: RequestAcceptor,
+        shedder: LoadShedder,
+        limits: CallerLimits,
+    ) -> None:
         self._authenticator = authenticator
         self._acceptor = acceptor
+        self._shedder = shedder
         self._limits = limits
         self._admitting = TaskSet()
         self._queue_of = lru_cache(MAX_QUEUES)(
@@ -95,11 +103,21 @@ class AcceptFastPath:
             for one in requests:
                 if caller and (submission := self._parse_submission(one, caller)):
                     one.scope["path_template"] = PATH
-                    self._queue_of(caller.owner, submission.request.priority).add((submission, one))
+                    self._enqueue_or_refuse(submission, one)
                 else:
                     one.leave_to_application()
         except Exception as error:  # noqa: BLE001 - each request gets a response
             fall_back(requests, error)
+
+    def _enqueue_or_refuse(self, submission: Submission, request: FastPathRequest) -> None:
+        """Queue a request, unless its traffic class is overloaded. A refusal does not wait for Redis."""
+        try:
+            admission = self._shedder.admit(submission.traffic_class, submission.named_recipients)
+        except Overloaded as error:
+            respond_to({request: _error_response(request, error, submission.usage)})
+            return
+        request.on_close = partial(self._shedder.release, admission)
+        self._queue_of(submission.caller.owner, submission.request.priority).add((submission, request))
 
     async def _accept_group(
         self, owner: str, priority: Priority, group: list[tuple[Submission, FastPathRequest]]

@@ -13,6 +13,7 @@ from tidings.gateway.access.idempotency.middleware import OWN_IDEMPOTENCY, read_
 from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.gateway.sending.accept.acceptance import RequestAcceptor
 from tidings.gateway.sending.accept.api import BUSY, MAX_BODY_BYTES, estimate_memory
+from tidings.gateway.sending.accept.shedding import LoadShedder
 from tidings.gateway.sending.batches import examples
 from tidings.gateway.sending.batches.acceptance import (
     accept_all_or_nothing,
@@ -80,6 +81,7 @@ async def send_batch(
     request: Request[Principal, None, State],
     acceptance: NamedDependency[RequestAcceptor],
     dry_batches: NamedDependency[BatchDryRunner],
+    shedder: NamedDependency[LoadShedder],
     idempotency_key: BatchKey = None,
     *,
     dry_run: DryRunFlag = False,
@@ -94,13 +96,15 @@ async def send_batch(
     again.
     """
     batch = await read_batch(data, None if idempotency_key is None else read_key(idempotency_key))
-    current_traffic_class.set(batch.traffic_class_of(request.user))
+    traffic_class = batch.traffic_class_of(request.user)
+    current_traffic_class.set(traffic_class)
     usage = usage_of(request)
-    if dry_run or is_dry_run(request):
-        return Response(await dry_batches.run(batch, request.user, usage), status_code=200)
-    size = len(await request.body())
-    accept = accept_all_or_nothing if batch.all_or_nothing else accept_batch
-    outcomes = await accept(acceptance, batch, request.user, usage, size=size)
+    with shedder.admitting(traffic_class, len(batch.items)):
+        if dry_run or is_dry_run(request):
+            return Response(await dry_batches.run(batch, request.user, usage), status_code=200)
+        size = len(await request.body())
+        accept = accept_all_or_nothing if batch.all_or_nothing else accept_batch
+        outcomes = await accept(acceptance, batch, request.user, usage, size=size)
     return Response(build_batch_response(outcomes), status_code=202, headers=build_batch_headers(outcomes))
 
 
