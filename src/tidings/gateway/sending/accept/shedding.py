@@ -21,6 +21,7 @@ MAX_WAIT_SECONDS: Final = 1.0
 OVERLOAD_SECONDS: Final = 2.0
 """For so long after a refusal, a traffic class has no bursts. Otherwise a flood would get one every time that
 its old requests are done."""
+MAX_REQUESTS_IN_OVERLOAD: Final = 100
 MAX_OVERLOADED_CLASSES: Final = 1_000
 
 
@@ -59,17 +60,14 @@ class LoadShedder:
             Overloaded: `busy`.
         """
         backlog = self._backlogs.setdefault(traffic_class, _Backlog())
-        moment = monotonic()
-        if backlog.weight >= MAX_REQUESTS and (
-            traffic_class in self._overloaded or moment - backlog.oldest.admitted_at > MAX_WAIT_SECONDS
-        ):
+        if self._is_full(traffic_class, backlog):
             self._overloaded[traffic_class] = None
             message = (
                 "Your API key sends more than Tidings can accept, so this request was not accepted. Send it "
                 "again after Retry-After, and send fewer requests at a time"
             )
             raise Overloaded(message, code="busy")
-        admission = Admission(traffic_class, max(1, notifications // NOTIFICATIONS_PER_REQUEST), moment)
+        admission = Admission(traffic_class, max(1, notifications // NOTIFICATIONS_PER_REQUEST), monotonic())
         backlog.admissions[admission] = None
         backlog.weight += admission.weight
         return admission
@@ -89,3 +87,8 @@ class LoadShedder:
             yield
         finally:
             self.release(admission)
+
+    def _is_full(self, traffic_class: TrafficClass, backlog: _Backlog) -> bool:
+        if traffic_class in self._overloaded:
+            return backlog.weight >= MAX_REQUESTS_IN_OVERLOAD
+        return backlog.weight >= MAX_REQUESTS and monotonic() - backlog.oldest.admitted_at > MAX_WAIT_SECONDS
