@@ -110,9 +110,9 @@ async def send_notification(
     request: Request[Principal, None, State],
     acceptance: NamedDependency[RequestAcceptor],
     dry_runs: NamedDependency[DryRunner],
-    shedder: NamedDependency[LoadShedder],
     idempotency_key: IdempotencyKey = None,
     *,
+    shedder: NamedDependency[LoadShedder],
     dry_run: DryRunFlag = False,
 ) -> Response[Accepted] | Response[DryRun]:
     """Sends a notification to one recipient, a list or the followers of a topic, on one channel or several.

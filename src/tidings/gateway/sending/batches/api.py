@@ -81,9 +81,9 @@ async def send_batch(
     request: Request[Principal, None, State],
     acceptance: NamedDependency[RequestAcceptor],
     dry_batches: NamedDependency[BatchDryRunner],
-    shedder: NamedDependency[LoadShedder],
     idempotency_key: BatchKey = None,
     *,
+    shedder: NamedDependency[LoadShedder],
     dry_run: DryRunFlag = False,
 ) -> Response[BatchAnswer] | Response[DryBatch]:
     """Accepts or rejects each notification separately, as if you had sent it alone.
