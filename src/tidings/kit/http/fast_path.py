@@ -6,6 +6,7 @@ the connection.
 """
 
 import asyncio
+import sys
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -134,7 +135,8 @@ class FastPathBatcher:
     def __init__(self, fast_path: FastPath) -> None:
         self.accepts = fast_path.accepts
         self._fast_path = fast_path
-        self._batcher: Batcher[FastPathRequest, None] = Batcher(self._dispatch_batch)
+        # All callers share this queue, so no request may have to wait in it for a later batch.
+        self._batcher: Batcher[FastPathRequest, None] = Batcher(self._dispatch_batch, max_size=sys.maxsize)
         self._waiting = TaskSet()
 
     def add(self, request: FastPathRequest) -> None:
