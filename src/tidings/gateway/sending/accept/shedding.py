@@ -21,7 +21,7 @@ MAX_WAIT_SECONDS: Final = 1.0
 OVERLOAD_SECONDS: Final = 2.0
 """For so long after a refusal, a traffic class has no bursts. Otherwise a flood would get one every time that
 its old requests are done."""
-MAX_THROTTLED_REQUESTS: Final = 100
+MAX_THROTTLED_REQUESTS: Final = 50
 """The limit after a refusal at `MAX_REQUESTS`. It leaves CPU time for workers and other callers."""
 THROTTLE_SECONDS: Final = 10.0
 """How long that limit applies. It ends, because a caller with slow downloads would stay above it."""
