@@ -38,6 +38,7 @@ from tidings.console.people import changes as person_changes
 from tidings.console.people import destinations as person_destinations
 from tidings.console.people import merging as person_merging
 from tidings.console.providers import api as providers
+from tidings.console.providers import runs as rejection_runs
 from tidings.console.replies import api as replies
 from tidings.console.results import api as results
 from tidings.console.schedules import api as schedules
@@ -83,6 +84,7 @@ PAGES = [
     *person_destinations.routes,
     *person_merging.routes,
     *providers.routes,
+    *rejection_runs.routes,
     *replies.routes,
     *results.routes,
     *schedules.routes,

@@ -66,6 +66,7 @@ async def test_only_a_recent_acceptance_proves_health(calls):
     [
         (OUTAGE, ProviderHealth.FAILING),
         (BOUNCE, ProviderHealth.MESSAGES_REJECTED),
+        (replace(BOUNCE, dead=True), ProviderHealth.MESSAGES_REJECTED),
         (Refused("smtp", ErrorOwner.CONTENT, "554 Spam"), ProviderHealth.MESSAGES_REJECTED),
         (
             Refused("smtp", ErrorOwner.CREDENTIAL, "554", evidence=Evidence.SENDER),
@@ -88,11 +89,11 @@ async def test_problem_starts_with_its_first_rejection(calls, refused, health):
     ("responses", "health"),
     [
         ([OUTAGE] * MANY_REJECTED + [BOUNCE], ProviderHealth.LAST_REJECTED),
-        ([replace(BOUNCE, dead=True)] * 9, ProviderHealth.HEALTHY),
+        ([replace(BOUNCE, dead=True), ACCEPTED] * 9, ProviderHealth.HEALTHY),
     ],
 )
 async def test_wrong_addresses_are_not_a_problem(calls, responses, health):
-    """Neither a bounce after an outage nor the old devices of a user mean that every message is rejected."""
+    """Neither a bounce after an outage nor scattered bounces mean that every message is rejected."""
     calls.add(ACCEPTED, *responses)
     assert calls.condition.health is health
 
@@ -114,6 +115,14 @@ async def test_few_rejections_are_neither_a_problem_nor_healthy(calls, count, de
     assert calls.log.last_refusal.detail == "554 Spam for a…@example.com"
     calls.clock += RECENT_SECONDS
     assert calls.condition.health is ProviderHealth.IDLE
+
+
+async def test_run_of_rejections_is_remembered(calls):
+    """A run has five permanent rejections or more, of any kind, and only an accepted message ends it."""
+    spam = Refused("smtp", ErrorOwner.CONTENT, "554 Spam for ada@example.com")
+    calls.add(*[BOUNCE] * (MANY_REJECTED - 1), ACCEPTED)
+    calls.add(*[replace(BOUNCE, dead=True)] * MANY_REJECTED, OUTAGE, spam, ACCEPTED, BOUNCE)
+    assert [(one.count, one.detail) for one in calls.log.runs] == [(6, "554 Spam for a…@example.com")]
 
 
 async def test_known_error_of_the_setup_is_a_problem_for_a_while(calls):

@@ -7,6 +7,7 @@ from tidings.console.layout.request_context import SignedIn
 from tidings.console.layout.words import percent
 from tidings.console.overview.findings import Findings
 from tidings.console.providers.rules import provider_mark, summarise_providers
+from tidings.console.providers.runs import find_suppressing_runs
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.providers import ProviderState
 from tidings.kit.http.routes import Routes
@@ -22,6 +23,7 @@ async def providers(context: SignedIn, findings: NamedDependency[Findings]) -> R
         "providers/providers.html",
         answer=summarise_providers(states.channels),
         needs=await findings.about_providers(context, states),
+        runs=await find_suppressing_runs(context, states),
         checked_at=states.checked_at,
         channels=[
             {"name": one.channel, "gap": one.gap, "rows": [_build_row(each) for each in one.providers]}

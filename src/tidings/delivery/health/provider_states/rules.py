@@ -31,7 +31,8 @@ _REMEDIES: Final = {
     ),
     ProviderHealth.MESSAGES_REJECTED: (
         "Do what its response asks for. A relay often needs a login, or permission for this machine's "
-        "address or your sender. Then replay the dead letters"
+        "address or your sender. Then remove any suppressions that it has caused, on the console's page "
+        "Providers, and replay the dead letters"
     ),
     ProviderHealth.SENDER_REJECTED: (
         "Verify the sender's address or domain there. Tidings tries it again every ten minutes at the latest"
