@@ -168,3 +168,12 @@ async def test_failed_login_is_a_problem(calls):
     assert (calls.condition.health, calls.condition.age) == (ProviderHealth.DOWN, 20)
     calls.add(ACCEPTED)
     assert calls.condition.health is ProviderHealth.HEALTHY
+
+
+async def test_newer_response_replaces_failed_login(calls):
+    """A server that rejects the sender is not down, although the last test could not reach it."""
+    calls.log.add_login(OUTAGE)
+    rejected = Refused("smtp", ErrorOwner.CREDENTIAL, "553 Sender not owned", evidence=Evidence.SENDER)
+    calls.add(*[rejected] * MANY_REJECTED)
+    found = calls.condition
+    assert (found.health, found.detail) == (ProviderHealth.SENDER_REJECTED, rejected.detail)

@@ -77,6 +77,8 @@ class CallLog:
         self._accepted_at = -inf
         self._login: Refused | None = None
         self._login_at = -inf
+        self.was_login_refused = False
+        """Whether the last test of the login has failed, even if there has been a response since."""
         self._outage_starts: deque[float] = deque(maxlen=UNSTEADY_STREAKS)
         self._unsteady_since = 0.0
         self._open_calls = 0
@@ -113,7 +115,7 @@ class CallLog:
 
     @property
     def failed_login(self) -> Refused | None:
-        """The error of a recent test of the login, unless the provider has accepted a message since."""
+        """The error of a recent test of the login, unless a later response has shown something else."""
         return self._login if self._clock() < self._login_at + RECENT_SECONDS else None
 
     def streak_seconds(self) -> float:
@@ -160,6 +162,9 @@ class CallLog:
             self._accepted_at = at
             self.last_accepted_at = response.at
             return
+        if self._login is not None and not _have_same_cause(self._login, response):
+            self._login = None  # the newer cause counts
+            self._changed()
         is_deferral = response.owner is ErrorOwner.THROTTLE and not response.provider_wide
         is_of_recipient = response.owner is ErrorOwner.RECIPIENT
         is_repeated = is_of_recipient and user_id in self._rejected_users
@@ -181,6 +186,7 @@ class CallLog:
         if error is not None and not self.failed_login and not self.is_failing:
             self._reset_streak(began_at=self._clock())
         self._login = error
+        self.was_login_refused = error is not None
         self._login_at = self._clock()
         if error is None and not self.rejected:
             self._streak_began_at = None

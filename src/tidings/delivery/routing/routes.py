@@ -28,7 +28,7 @@ from tidings.kit.jobs import Wakeup
 
 SHORTEST_HOLD = 1.0
 LONGEST_CREDENTIAL_HOLD = 60.0
-"""A restart with the right password ends a pause, but cannot bring parked messages back sooner."""
+"""A restart or an operator can end a pause, but cannot bring parked messages back sooner."""
 DETAIL_CHARS = 300
 AT_RATE_LIMIT = "it already gets as many messages as its rate limit allows"
 
@@ -255,7 +255,7 @@ class Routes[Content, Target]:
         soonest = min(routes, key=Route.seconds_until_ready)
         detail = ", ".join(route.explain() for route in routes)
         seconds = max(SHORTEST_HOLD, soonest.seconds_until_ready())
-        if any(route.breaker.reason is Reason.CREDENTIAL_REFUSED for route in routes):
+        if any(Reason.CREDENTIAL_REFUSED in {route.reason, route.breaker.reason} for route in routes):
             seconds = min(seconds, LONGEST_CREDENTIAL_HOLD)
         return Held(soonest.reason, f"No provider may be tried: {detail}", seconds)
 

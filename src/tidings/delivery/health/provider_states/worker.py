@@ -20,9 +20,11 @@ from tidings.delivery.health.provider_states.gauges import register_gauges
 from tidings.delivery.health.provider_states.reports import WorkerReport, build_worker_report
 from tidings.delivery.health.provider_states.rules import merge_reports
 from tidings.delivery.health.provider_states.runs import RunHistory
+from tidings.delivery.health.provider_states.tries import TryRequests
 from tidings.delivery.providers_file import Providers
 from tidings.delivery.routing.routes import Routes
 from tidings.kit.broker.port import Consumer
+from tidings.kit.errors import NotFound
 from tidings.kit.jobs import Job, Jobs
 from tidings.kit.redis.report_exchange import ReportExchange
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
@@ -53,6 +55,7 @@ class ChannelProviders:
         self._histories = {
             name: RunHistory(redis, channel, name, route.calls) for name, route in routes.by_name.items()
         }
+        self._tries = {name: TryRequests(redis, channel, route) for name, route in routes.by_name.items()}
         self._worker = f"{socket.gethostname()}:{os.getpid()}"
         self._failed = False
         self._consumers: Mapping[Priority, Consumer] = {}
@@ -84,6 +87,17 @@ class ChannelProviders:
         ]
         return ChannelStates(channel=self._channel, workers=len(reports), gap=gap, providers=providers)
 
+    async def end_pauses(self, name: str) -> None:
+        """Make all workers try a provider again; without Redis, only this one.
+
+        Raises:
+            NotFound: `unknown_provider`.
+        """
+        if name not in self._tries:
+            raise NotFound(f"No {self._channel} provider has this name", code="unknown_provider")
+        with suppress(*UNREACHABLE):
+            await self._tries[name].request()
+
     @asynccontextmanager
     async def reporting(self) -> AsyncIterator[None]:
         """Report to the other workers for as long as the block runs: regularly, and after each change."""
@@ -113,6 +127,9 @@ class ChannelProviders:
             await self._exchange.put(self._worker, report)
             for history in self._histories.values():
                 await history.save()
+            for provider in report.providers:
+                if provider.reason is not None:
+                    await self._tries[provider.name].follow()
             self._failed = False
         except UNREACHABLE as error:
             if not self._failed:

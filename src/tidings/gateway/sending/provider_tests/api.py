@@ -1,4 +1,4 @@
-"""The HTTP side of `tidings providers verify`. Only that command uses it, so `/schema` leaves it out."""
+"""The HTTP side of `tidings providers verify` and "Try now". `/schema` leaves it out: only we use it."""
 
 from typing import Any
 
@@ -12,6 +12,7 @@ from tidings.contracts.scopes import Scope
 from tidings.contracts.webhook_records import WebhookRecord
 from tidings.gateway.sending.provider_tests.client import ProviderInspector
 from tidings.gateway.sending.provider_tests.sender import ProviderTestSender
+from tidings.kit.diagnosis.findings import Finding
 from tidings.kit.errors import Forbidden
 from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, requires
@@ -23,12 +24,12 @@ async def _only_live_keys(connection: ASGIConnection[Any, Any, Any, Any], _handl
         raise Forbidden(message, code="live_key_required")
 
 
-routes = Routes(
-    "/v1/providers", guards=[requires(Scope.EVERYTHING), _only_live_keys], include_in_schema=False
-)
+_ONLY_ADMINS = requires(Scope.EVERYTHING)
+
+routes = Routes("/v1/providers", guards=[_only_live_keys], include_in_schema=False)
 
 
-@routes.post("/tests", status_code=202)
+@routes.post("/tests", status_code=202, guards=[_ONLY_ADMINS])
 async def send_provider_test(
     data: JSONBody[NewProviderTest],
     request: AuthenticatedRequest,
@@ -38,7 +39,7 @@ async def send_provider_test(
     return AcceptedProviderTest(id=await test_sender.send(data, request.user))
 
 
-@routes.get("/{channel:str}/{name:str}/setup")
+@routes.get("/{channel:str}/{name:str}/setup", guards=[_ONLY_ADMINS])
 async def read_provider_setup(
     channel: FromPath[str], name: FromPath[str], inspector: NamedDependency[ProviderInspector]
 ) -> ProviderSetup:
@@ -46,9 +47,24 @@ async def read_provider_setup(
     return await inspector.read_setup(channel, name)
 
 
-@routes.get("/{channel:str}/{name:str}/webhook-requests")
+@routes.get("/{channel:str}/{name:str}/webhook-requests", guards=[_ONLY_ADMINS])
 async def list_webhook_requests(
     channel: FromPath[str], name: FromPath[str], inspector: NamedDependency[ProviderInspector]
 ) -> list[WebhookRecord]:
     """Lists the latest requests to a provider's webhook, with their results."""
     return await inspector.list_webhook_requests(channel, name)
+
+
+@routes.post("/{channel:str}/{name:str}/tries", status_code=200, guards=[requires(Scope.DEAD_LETTERS_WRITE)])
+async def try_provider(
+    *,
+    channel: FromPath[str],
+    name: FromPath[str],
+    request: AuthenticatedRequest,
+    inspector: NamedDependency[ProviderInspector],
+    test_sender: NamedDependency[ProviderTestSender],
+) -> Finding:
+    """Ends the pauses that follow a provider's failures, and logs in to it."""
+    login = await inspector.try_now(channel, name)
+    await test_sender.store.record_try(channel, name, actor=request.user.owner)
+    return login
