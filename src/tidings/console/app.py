@@ -38,7 +38,6 @@ from tidings.console.people import changes as person_changes
 from tidings.console.people import destinations as person_destinations
 from tidings.console.people import merging as person_merging
 from tidings.console.providers import api as providers
-from tidings.console.providers import runs as rejection_runs
 from tidings.console.replies import api as replies
 from tidings.console.results import api as results
 from tidings.console.schedules import api as schedules
@@ -52,6 +51,7 @@ from tidings.console.sessions import openid_api
 from tidings.console.sessions.provider import SignInProvider
 from tidings.console.settings import ConsoleSettings
 from tidings.console.suppressions import api as suppressions
+from tidings.console.suppressions import runs as rejection_runs
 from tidings.console.templates import api as templates
 from tidings.console.templates import beginning as new_template
 from tidings.console.templates import editor, partial_publishing, partials, publishing

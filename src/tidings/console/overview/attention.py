@@ -11,7 +11,7 @@ from tidings.console.dead_letters.words import cause_of
 from tidings.console.layout.measures import COMPLAINED
 from tidings.console.layout.words import is_written, listed, plural
 from tidings.console.overview.spans import PERIODS
-from tidings.console.providers.runs import SuppressingRun
+from tidings.console.suppressions.runs import SuppressingRun
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.contracts.callbacks import ENDPOINT_SUBJECT, CallbackEndpoint, EndpointState
 from tidings.contracts.channels import MISSING_ADDRESS

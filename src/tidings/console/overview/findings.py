@@ -16,7 +16,7 @@ from tidings.console.layout.navigation import NavigationAlert
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.overview import attention
 from tidings.console.overview.spans import PERIODS, span_of
-from tidings.console.providers.runs import find_suppressing_runs
+from tidings.console.suppressions.runs import find_suppressing_runs
 from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.providers import ProviderStates
 from tidings.contracts.statistics import Backlog

@@ -11,7 +11,7 @@ from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.words import percent
 from tidings.console.overview.findings import Findings
 from tidings.console.providers.rules import provider_mark, summarise_providers
-from tidings.console.providers.runs import find_suppressing_runs
+from tidings.console.suppressions.runs import find_suppressing_runs
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.provider_tests import PROVIDER_NAME, TESTABLE_CHANNELS

@@ -22,7 +22,7 @@ from tidings.contracts.users import SuppressionReason, Suppressions
 from tidings.contracts.users.suppressions import BounceRemoval
 from tidings.kit.http.routes import Routes
 
-PATH: Final = "/providers/rejections"
+PATH: Final = "/suppressions/rejections"
 ENTRIES: Final = 50
 STORING_TIME: Final = timedelta(seconds=5)
 """A worker adds an entry a moment after its rejection."""
@@ -62,7 +62,7 @@ async def rejections(context: SignedIn) -> Response[str]:
     wanted = _read_removal(context.query)
     page = await _fetch_entries(context, wanted, limit=ENTRIES, cursor=context.query.get("cursor"))
     return context.render(
-        "providers/rejections.html",
+        "suppressions/rejections.html",
         wanted=wanted,
         fields=msgspec.to_builtins(wanted),
         entries=[(one, words_of_source(one)[0]) for one in page.suppressions],
