@@ -223,3 +223,14 @@ async def test_newest_cause_is_shown_and_tried_now(system, tidings, relay, conso
         await expect(row).to_contain_text("Healthy")
         tries = [one.subject async for one in tidings.audit_log.find("gateway", action="provider.tried")]
         assert tries == ["smtp", "smtp"]
+
+
+async def test_operators_can_try_a_provider(system):
+    """Viewers and test keys cannot end a pause."""
+    statuses = []
+    for role, mode in (("operator", "live"), ("viewer", "live"), ("admin", "test")):
+        new = {"name": role, "role": role, "mode": mode}
+        key = (await system.http.post(f"{system.gateway}/v1/api-keys", json=new)).json()["key"]
+        url = f"{system.gateway}/v1/providers/email/smtp/tries"
+        statuses.append((await system.http.post(url, headers={"Authorization": f"Bearer {key}"})).status_code)
+    assert statuses == [200, 403, 403]

@@ -24,12 +24,12 @@ async def _only_live_keys(connection: ASGIConnection[Any, Any, Any, Any], _handl
         raise Forbidden(message, code="live_key_required")
 
 
-_ONLY_ADMINS = requires(Scope.EVERYTHING)
+routes = Routes(
+    "/v1/providers", guards=[requires(Scope.EVERYTHING), _only_live_keys], include_in_schema=False
+)
 
-routes = Routes("/v1/providers", guards=[_only_live_keys], include_in_schema=False)
 
-
-@routes.post("/tests", status_code=202, guards=[_ONLY_ADMINS])
+@routes.post("/tests", status_code=202)
 async def send_provider_test(
     data: JSONBody[NewProviderTest],
     request: AuthenticatedRequest,
@@ -39,7 +39,7 @@ async def send_provider_test(
     return AcceptedProviderTest(id=await test_sender.send(data, request.user))
 
 
-@routes.get("/{channel:str}/{name:str}/setup", guards=[_ONLY_ADMINS])
+@routes.get("/{channel:str}/{name:str}/setup")
 async def read_provider_setup(
     channel: FromPath[str], name: FromPath[str], inspector: NamedDependency[ProviderInspector]
 ) -> ProviderSetup:
@@ -47,7 +47,7 @@ async def read_provider_setup(
     return await inspector.read_setup(channel, name)
 
 
-@routes.get("/{channel:str}/{name:str}/webhook-requests", guards=[_ONLY_ADMINS])
+@routes.get("/{channel:str}/{name:str}/webhook-requests")
 async def list_webhook_requests(
     channel: FromPath[str], name: FromPath[str], inspector: NamedDependency[ProviderInspector]
 ) -> list[WebhookRecord]:
@@ -55,7 +55,11 @@ async def list_webhook_requests(
     return await inspector.list_webhook_requests(channel, name)
 
 
-@routes.post("/{channel:str}/{name:str}/tries", status_code=200, guards=[requires(Scope.DEAD_LETTERS_WRITE)])
+@routes.post(
+    "/{channel:str}/{name:str}/tries",
+    status_code=200,
+    guards=[requires(Scope.DEAD_LETTERS_WRITE), _only_live_keys],
+)
 async def try_provider(
     *,
     channel: FromPath[str],
