@@ -102,7 +102,8 @@ async def add(context: SignedIn) -> Response[Any]:
     entry = await submit(context.tidings.suppressions.add(new), only={INVALID_FIELDS})
     if isinstance(entry, Rejection):
         return _render_add_form(context, form, entry.faults(lambda path: FIELDS.get(path, "address")))
-    return redirect(f"/suppressions/{entry.id}")
+    is_as_typed = (entry.source, entry.expires_at) == (new.source, new.expires_at)
+    return redirect(f"/suppressions/{entry.id}" + ("" if is_as_typed else "?kept=yes"))
 
 
 @routes.get("/{entry_id:uuid}")
@@ -213,6 +214,7 @@ async def _render_entry_page(
         entry=entry,
         effect=describe_effect(entry),
         removed=context.query.get("removed"),
+        kept=context.query.get("kept"),
         standing=STANDINGS[entry.reason],
         words_of_exception=words_of_exception,
         words=words,
