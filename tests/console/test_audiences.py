@@ -177,6 +177,7 @@ async def test_new_lists_are_separate_newsletters(page, stack):
     email = (await stack.http.get(f"{stack.simulator}/api/inbox/{summary['id']}")).json()
     await page.goto(re.search(r"https://[\w.:]+/unsubscribe/[\w.~-]+", email["text"])[0])
     await page.get_by_role("button", name="Unsubscribe").first.click()
+    await page.get_by_text("Change your choice").click()
     await page.get_by_role("link", name="Change your notification settings").click()
     await expect(page.get_by_role("switch", name=f"Recipes {tag}")).to_be_checked()
     await expect(page.get_by_role("switch", name=f"Garden {tag}")).not_to_be_checked()

@@ -100,7 +100,7 @@ async def test_local_phone_numbers(page):
 @pytest.mark.long
 async def test_large_file(page):
     """Only the beginning of a large file is checked at first, but all of it is imported."""
-    content = "Email\n" + "none\n" * 2_000 + f"{uuid4().hex}@example.com\n"
+    content = "Email\n" + "ada@@example.com\n" * 2_000 + f"{uuid4().hex}@example.com\n"
     await page.goto("/import-people")
     await choose(page, "large.csv", content.encode())
     await page.get_by_role("heading", name="Expected result of the first 2,000 lines").wait_for()

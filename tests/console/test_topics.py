@@ -94,7 +94,8 @@ async def test_digest_and_its_events(tidings, name, ada, page, check):
 
 async def test_event_without_recipients(tidings, name, page, check):
     """An event that no one gets has a page and a row, without a link to a person."""
-    event = {"request_id": name, "template_id": name, "topic": name, "variables": {"text": "", "title": ""}}
+    variables = {"text": "Done", "title": "Issue 17"}
+    event = {"request_id": name, "template_id": name, "topic": name, "variables": variables}
     sent = await tidings.notifications.send(replace(msgspec.convert(event, NewNotification), to=FOLLOWERS))
     for path in (f"/notifications/{sent.id}", f"/notifications?topic={name}"):
         await page.goto(path)
