@@ -13,6 +13,7 @@ from tidings.client.internal.links import unsubscribe_path
 from tidings.kit.ids import now
 from tidings.kit.security.auth import ServiceTokens
 from users.conftest import MAX_DEVICES, AddUser, keep_addresses
+from users.test_bounce_removal import report
 
 CHANGE_NOTHING = {
     ("post", "/contacts"),
@@ -99,6 +100,11 @@ async def a_reply(client: httpx.AsyncClient) -> dict[str, str]:
 
 async def a_dead_address(client: httpx.AsyncClient) -> dict[str, str]:
     await client.post("/suppressions", json=bounced(ADDRESS))
+    return {}
+
+
+async def a_reported_bounce(client: httpx.AsyncClient) -> dict[str, str]:
+    await report(client, "audited")
     return {}
 
 
@@ -237,6 +243,12 @@ WRITES = [
         action="suppression.removed",
         body={"email": ADDRESS},
         prepare=a_dead_address,
+    ),
+    Write(
+        route="/suppressions/remove-bounces",
+        action="suppressions.bounces_removed",
+        body={"provider": "audited", "since": "2000-01-01T00:00:00Z", "until": "2999-01-01T00:00:00Z"},
+        prepare=a_reported_bounce,
     ),
     Write(method="delete", route="/replies/{reply_id}", action="reply.deleted", prepare=a_reply),
 ]
