@@ -28,9 +28,9 @@ BOUNCE = Refused("smtp", ErrorOwner.RECIPIENT, "550 No such user", evidence=Evid
 class Calls:
     """The calls to a provider, at the time in `clock`."""
 
-    def __init__(self, route):
+    def __init__(self, route, *, for_devices=False):
         self.clock = 0.0
-        self.log = CallLog(lambda: self.clock)
+        self.log = CallLog(lambda: self.clock, for_devices=for_devices)
         self.route = replace(route, calls=self.log)
 
     def add(self, *responses, user_id=None):
@@ -115,6 +115,15 @@ async def test_few_rejections_are_neither_a_problem_nor_healthy(calls, count, de
     assert calls.log.last_refusal.detail == "554 Spam for a…@example.com"
     calls.clock += RECENT_SECONDS
     assert calls.condition.health is ProviderHealth.IDLE
+
+
+async def test_old_devices_are_not_a_problem(calls):
+    """A broadcast by push can end with many old devices. Only minutes without any success are a problem."""
+    pushes = Calls(calls.route, for_devices=True)
+    pushes.add(ACCEPTED, *[replace(BOUNCE, dead=True)] * 20)
+    assert (pushes.condition.health, list(pushes.log.runs)) == (ProviderHealth.HEALTHY, [])
+    pushes.add(*[replace(BOUNCE, dead=True)] * 20)
+    assert pushes.condition.health is ProviderHealth.MESSAGES_REJECTED
 
 
 async def test_run_of_rejections_is_remembered(calls):

@@ -53,13 +53,21 @@ class CallCounts:
 
 
 class CallLog:
-    """One worker's recent calls to one provider. `changed` is called if its health may have changed."""
+    """One worker's recent calls to one provider. `changed` is called if its health may have changed.
+
+    A provider `for_devices` meets many old ones in a row, because users remove apps without telling anyone.
+    """
 
     def __init__(
-        self, clock: Callable[[], float] = monotonic, changed: Callable[[], None] = lambda: None
+        self,
+        clock: Callable[[], float] = monotonic,
+        changed: Callable[[], None] = lambda: None,
+        *,
+        for_devices: bool = False,
     ) -> None:
         self._clock = clock
         self._changed = changed
+        self._for_devices = for_devices
         self._slices: deque[_TimeSlice] = deque(maxlen=RECENT_SECONDS // _SLICE_SECONDS)
         self.last_refusal: ProviderRefusal | None = None
         """The last error that counts as a failure."""
@@ -166,9 +174,10 @@ class CallLog:
             self._login = None  # the newer cause counts
             self._changed()
         is_deferral = response.owner is ErrorOwner.THROTTLE and not response.provider_wide
+        is_old_device = self._for_devices and response.dead and self.has_accepted_recently
         is_of_recipient = response.owner is ErrorOwner.RECIPIENT
         is_repeated = is_of_recipient and user_id in self._rejected_users
-        if response.evidence is Evidence.RECIPIENT or is_deferral or is_repeated:
+        if response.evidence is Evidence.RECIPIENT or is_deferral or is_old_device or is_repeated:
             return
         self._add_rejection(response, began_at=at - seconds)
         if response.owner in _PERMANENT and not response.elsewhere:

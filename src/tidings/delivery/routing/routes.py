@@ -243,7 +243,8 @@ class Routes[Content, Target]:
         queue = ThrottleQueue(scope.breaker)
         lanes = _lanes_of(name, file)
         budget = Budget(redis, channel, name, file.configs[name], lanes, pace_batch=queue.pace_batch)
-        return Route(provider, scope, budget, CallLog(changed=self.wakeup.wake), queue)
+        calls = CallLog(changed=self.wakeup.wake, for_devices=channel is Channel.PUSH)
+        return Route(provider, scope, budget, calls, queue)
 
     def capacity(self, priority: Priority) -> float:
         """How many messages of a priority may be in progress at the same time, over all providers."""
