@@ -260,7 +260,7 @@ def _host_and_port(url: URL) -> str:
 def _describe_failure(error: Exception) -> str:
     """The kind of failure. The operating system's own message could reveal the addresses behind a name."""
     if isinstance(error, aiohttp.ClientConnectorCertificateError):
-        return "its certificate is not valid"
+        return "its certificate has expired, is for another host, or is from a CA that SSL_CERT_FILE lacks"
     if isinstance(error, aiohttp.ClientConnectorDNSError | UnicodeError):
         return "its name is not known"
     if isinstance(error, aiohttp.ClientConnectorError | ConnectionError):
