@@ -88,7 +88,6 @@ async def test_flood_is_refused(open_gateway, new_body, admin, entry):
     statuses = {request_id: one.result()[0] for request_id, one in caller.requests.items()}
     accepted = {request_id for request_id, status in statuses.items() if status == 202}
     assert set(statuses.values()) == {202, 429}
-    assert len(accepted) >= MAX_REQUESTS + len(passing)
     assert {row["request_id"] for row in await admin.fetch(STORED, list(statuses))} == accepted
 
 

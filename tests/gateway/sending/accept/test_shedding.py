@@ -9,7 +9,6 @@ from tidings.gateway.sending.accept.shedding import (
     MAX_THROTTLED_REQUESTS,
     MAX_WAIT_SECONDS,
     OVERLOAD_SECONDS,
-    THROTTLE_SECONDS,
     LoadShedder,
 )
 from tidings.kit.concurrency.fair_queuing import TrafficClass
@@ -35,9 +34,21 @@ class Caller:
                 self._admissions.append(self._shedder.admit(TrafficClass(0, "shop"), notifications))
         return len(self._admissions) - before
 
-    def finish(self):
+    def finish(self, requests=None):
+        """End the oldest requests, by default all."""
+        for admission in self._admissions[:requests]:
+            self._shedder.release(admission)
+        del self._admissions[:requests]
+
+    async def work_off(self):
+        """Begin and end each request in turn. Returns how many were not refused."""
+        begun = 0
         while self._admissions:
-            self._shedder.release(self._admissions.pop())
+            with suppress(Overloaded):
+                await self._shedder.begin(self._admissions[0])
+                begun += 1
+            self.finish(1)
+        return begun
 
 
 @pytest.fixture
@@ -70,24 +81,33 @@ def test_slow_requests_are_admitted_up_to_a_limit(notifications, admitted):
     assert 1 + caller.send(BURST, notifications) == admitted
 
 
+def test_requests_after_a_burst_are_admitted():
+    """A backlog that shrinks is no overload, however long its requests wait."""
+    caller = Caller()
+    caller.send(BURST)
+    for _ in range(5):
+        caller.now += TOO_LONG
+        caller.finish(MAX_REQUESTS)
+        assert caller.send(100) == 100
+
+
 def test_flood_gets_no_further_burst(overloaded):
     """While a flood lasts, few of its requests are in progress, even just after earlier ones are done."""
-    admitted = []
-    for _ in range(int(3 * THROTTLE_SECONDS)):
+    for _ in range(60):
         overloaded.now += 1
-        admitted.append(overloaded.send(BURST))
+        assert overloaded.send(BURST) == MAX_THROTTLED_REQUESTS
         overloaded.finish()
-    assert max(admitted) <= MAX_REQUESTS
-    assert admitted.count(MAX_THROTTLED_REQUESTS) >= len(admitted) - 3
 
 
-def test_throttling_ends(overloaded):
-    """After an overload, a caller with a few hundred requests in progress is served in full again."""
-    for _ in range(int(THROTTLE_SECONDS) + 1):
-        overloaded.now += 1
-        admitted = overloaded.send(MAX_REQUESTS)
-        overloaded.finish()
-    assert admitted == MAX_REQUESTS
+@pytest.mark.parametrize(("goes_on", "begun"), [(False, BURST), (True, MAX_REQUESTS)])
+async def test_waiting_requests_of_a_flood_are_refused(goes_on, begun):
+    """All of a burst is worked off. If more requests show that it is a flood, most of it is refused."""
+    caller = Caller()
+    caller.send(BURST)
+    caller.now += TOO_LONG
+    if goes_on:
+        assert caller.send(1) == 0
+    assert await caller.work_off() == begun
 
 
 def test_burst_after_an_overload(overloaded):

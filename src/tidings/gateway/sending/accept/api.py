@@ -127,7 +127,7 @@ async def send_notification(
     key = None if idempotency_key is None else read_key(idempotency_key)
     usage = usage_of(request)
     one = Submission(notification, key, request.user, usage)
-    with shedder.admitting(one.traffic_class, one.named_recipients):
+    async with shedder.admitting(one.traffic_class, one.named_recipients):
         if dry_run or is_dry_run(request):
             current_traffic_class.set(one.traffic_class)
             return Response(await dry_runs.run(notification, key, request.user, usage), status_code=200)

@@ -26,7 +26,7 @@ from tidings.gateway.sending.accept.acceptance import Acceptance, Outcome, Reque
 from tidings.gateway.sending.accept.api import PATH, SCOPE, accepted_headers
 from tidings.gateway.sending.accept.downloads import has_links
 from tidings.gateway.sending.accept.reading import BaseNotification
-from tidings.gateway.sending.accept.shedding import LoadShedder
+from tidings.gateway.sending.accept.shedding import MAX_REQUESTS, Admission, LoadShedder
 from tidings.kit.concurrency.background import TaskSet
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.errors import Overloaded, ProblemError
@@ -37,9 +37,9 @@ from tidings.kit.security.auth import Authenticator, Principal
 from tidings.kit.telemetry.logs import set_log_ids
 
 MAX_BYTES: Final = 64 * 1024
-MAX_GROUP_SIZE: Final = 500
-"""The maximum size of a group. Groups follow each other, so if the database hangs, callers wait for the time
-limit of each group before theirs."""
+MAX_GROUP_SIZE: Final = MAX_REQUESTS
+"""The maximum size of a group, all of whose requests begin together. Groups follow each other, so if the
+database hangs, callers wait for the time limit of each group before theirs."""
 BUSY_GROUP: Final = 8
 GATHER_SECONDS: Final = 0.01
 """After a group with `BUSY_GROUP` look-ups or more, the longest wait for the same callers to return."""
@@ -47,6 +47,8 @@ MAX_QUEUES: Final = 500
 
 _UNSUPPORTED_HEADERS = frozenset({b"idempotency-key", b"transfer-encoding", b"expect"})
 _HOST = re.compile(rb"[\w.:\[\]-]+")
+
+type _Queued = tuple[Submission, FastPathRequest, Admission]
 
 
 class AcceptFastPath:
@@ -117,13 +119,24 @@ class AcceptFastPath:
             respond_to({request: _error_response(request, error, submission.usage)})
             return
         request.on_close = partial(self._shedder.release, admission)
-        self._queue_of(submission.caller.owner, submission.request.priority).add((submission, request))
+        queue = self._queue_of(submission.caller.owner, submission.request.priority)
+        queue.add((submission, request, admission))
 
-    async def _accept_group(
-        self, owner: str, priority: Priority, group: list[tuple[Submission, FastPathRequest]]
-    ) -> Sequence[None]:
+    async def _begin_or_refuse(self, group: Sequence[_Queued]) -> dict[Submission, FastPathRequest]:
+        """Wait until the queued requests can be worked on. Returns those that were not refused instead."""
+        begun = {}
+        for submission, request, admission in group:
+            try:
+                await self._shedder.begin(admission)
+            except Overloaded as error:
+                respond_to({request: _error_response(request, error, submission.usage)})
+            else:
+                begun[submission] = request
+        return begun
+
+    async def _accept_group(self, owner: str, priority: Priority, group: list[_Queued]) -> Sequence[None]:
         """Accept the queued requests of one API key and priority together, and write their responses."""
-        arrived = dict(group)
+        arrived = await self._begin_or_refuse(group)
 
         async def respond(outcomes: Mapping[Submission, Outcome]) -> None:
             responses = {}
@@ -141,9 +154,9 @@ class AcceptFastPath:
             respond_to(responses)
 
         try:
-            waited = await self._acceptor.accept_and_respond(list(arrived), respond)
+            waited = await self._acceptor.accept_and_respond(list(arrived), respond) if arrived else 0
             if waited >= BUSY_GROUP and priority is not Priority.CRITICAL:
-                await self._queue_of(owner, priority).wait_for_items(len(group), GATHER_SECONDS)
+                await self._queue_of(owner, priority).wait_for_items(len(arrived), GATHER_SECONDS)
         except Exception as error:  # noqa: BLE001 - each request gets a response
             fall_back(arrived.values(), error)
         return [None] * len(group)

@@ -99,7 +99,7 @@ async def send_batch(
     traffic_class = batch.traffic_class_of(request.user)
     current_traffic_class.set(traffic_class)
     usage = usage_of(request)
-    with shedder.admitting(traffic_class, len(batch.items)):
+    async with shedder.admitting(traffic_class, len(batch.items)):
         if dry_run or is_dry_run(request):
             return Response(await dry_batches.run(batch, request.user, usage), status_code=200)
         size = len(await request.body())
