@@ -63,8 +63,8 @@ async def mark_spans(stack, collector):
     return [one.trace_id for one in collector.spans].index(trace_id)
 
 
-async def test_idle_process_logs_and_traces_nothing(stack, collector):
-    """Polls and health checks leave no line or span. The inbox polls only once the user service listens."""
+async def watch_polls(stack, collector):
+    """The names of the spans, and the lines of the log, during a health check and one round of all polls."""
     first_span = await mark_spans(stack, collector)
     start = await mark_log(stack)
     assert (await stack.http.get(f"{stack.gateway}/health/ready")).is_success
@@ -77,11 +77,17 @@ async def test_idle_process_logs_and_traces_nothing(stack, collector):
         await eventually(has_polled)
     end = await mark_log(stack)
     last_span = await mark_spans(stack, collector)
-    assert {one.name for one in collector.spans[first_span:last_span]} == {"GET /v1/api-keys/current"}
-    lines = lines_of(stack)[:end]
-    assert [one for one in lines[start + 1 :] if one["event"] != "consumer_started"] == []
-    assert [one for one in lines if one.get("path") in POLLED_PATHS] == []
-    assert [one for one in lines if one["service"] == "inbox" and "retry" in one["event"]] == []
+    return {one.name for one in collector.spans[first_span:last_span]}, lines_of(stack)[start + 1 : end]
+
+
+async def test_idle_process_logs_and_traces_nothing(stack, collector):
+    """Polls and health checks leave no line or span. The inbox polls only once the user service listens."""
+    await watch_polls(stack, collector)  # the work that follows the start ends meanwhile
+    spans, lines = await watch_polls(stack, collector)
+    assert spans == {"GET /v1/api-keys/current"}
+    assert [one for one in lines if one["event"] != "consumer_started"] == []
+    assert [one for one in lines_of(stack) if one.get("path") in POLLED_PATHS] == []
+    assert [one for one in lines_of(stack) if one["service"] == "inbox" and "retry" in one["event"]] == []
 
 
 @pytest.mark.parametrize(
