@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from tidings.kit.audit.store import ACTOR
 from tidings.kit.postgres.database import Database
-from tidings.kit.postgres.reader import DatabaseReader
+from tidings.kit.postgres.reader import DatabaseReader, UnreadableDatabase
 
 
 async def read_installation_mark(reader: DatabaseReader) -> set[str]:
@@ -34,8 +34,10 @@ async def copy_mutes(old: DatabaseReader, database: Database) -> int:
 
 async def copy_suppressed_emails(old: DatabaseReader, database: Database) -> int:
     """Copy suppressed email addresses and devices. Of two entries for the same reason, the stricter stays."""
-    count = await old.copy(f"{_EMAILS} where allows is null", database, _ADD_EMAILS)
-    count += await old.copy(f"{_EMAILS} where allows is not null", database, _ADD_EMAILS_WITH_CAUSES)
+    try:
+        count = await _copy_emails(old, database, _IS_REPORTED)
+    except UnreadableDatabase:  # without the audit log, a complaint that has no cause stops every email
+        count = await _copy_emails(old, database, _HAS_CAUSE)
     statement = _suppress_sql("suppressions", "token_sha256, reason")
     return count + await old.copy("select * from users.suppressions where email is null", database, statement)
 
@@ -74,6 +76,13 @@ async def request_erasures(old: DatabaseReader, database: Database) -> int:
     return count
 
 
+async def _copy_emails(old: DatabaseReader, database: Database, is_reported: str) -> int:
+    """Copy the entries of email addresses. The query `is_reported` says which complaints were reported."""
+    emails = _EMAILS.format(is_reported=is_reported)
+    count = await old.copy(f"{emails} where allows is null", database, _ADD_EMAILS)
+    return count + await old.copy(f"{emails} where allows is not null", database, _ADD_EMAILS_WITH_CAUSES)
+
+
 def _rows_of(table: str) -> str:
     return f"jsonb_populate_recordset(null::{table}, $1)"
 
@@ -108,24 +117,28 @@ select * from (
     from users.suppressions as entry,
         jsonb_to_record(to_jsonb(entry))
             as cause (allows text, category text, tried_by uuid, next_try_at timestamptz),
-        lateral (
-            select reason = 'complaint' and (cause.allows is not null or cause.category is not null or (
-                (count(*) > 0 or source like '% (notification %)')
-                and count(*) filter (where actor <> 'email') = 0
-                and not exists (
-                    select from users.audit_log as imported
-                    where imported.action = 'suppressions.imported' and (
-                        imported.xmin = entry.xmin
-                        or imported.at between created_at and created_at + interval '10 seconds'
-                        and count(*) filter (where added.action = 'suppression.added') = 0
-                    )
-                )
-            )) as is_reported
-            from users.audit_log as added
-            where subject = entry.id::text and action in ('suppression.added', 'suppression.extended')
-        ) as origin
+        lateral ({is_reported}) as origin
     where email is not null
 ) as entries
+"""
+_HAS_CAUSE = """
+select reason = 'complaint' and (cause.allows is not null or cause.category is not null) as is_reported
+"""
+_IS_REPORTED = """
+select reason = 'complaint' and (cause.allows is not null or cause.category is not null or (
+    (count(*) > 0 or source like '% (notification %)')
+    and count(*) filter (where actor <> 'email') = 0
+    and not exists (
+        select from users.audit_log as imported
+        where imported.action = 'suppressions.imported' and (
+            imported.xmin = entry.xmin
+            or imported.at between created_at and created_at + interval '10 seconds'
+            and count(*) filter (where added.action = 'suppression.added') = 0
+        )
+    )
+)) as is_reported
+from users.audit_log as added
+where subject = entry.id::text and action in ('suppression.added', 'suppression.extended')
 """
 # The subject of a user's own opt-out is the id. Those of erased and merged users must not come back.
 _ADD_OPT_OUTS = f"""
