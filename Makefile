@@ -135,7 +135,7 @@ VERSION_TESTS = tests/test_server_versions.py \
 	tests/cli/test_backup.py tests/cli/test_doctor.py tests/kit/diagnosis \
 	'tests/cli/test_prove.py::test_proof_of_a_broadcast[RabbitMQ]'
 SYSTEM_PACKAGES := rabbitmq-server chromium chromium-headless-shell prometheus prometheus-alertmanager pgbouncer \
-	nginx-light redis-server openssl curl git systemd gcc libc6-dev
+	nginx-light curl git systemd gcc libc6-dev
 LONG_PACKAGES := $(SYSTEM_PACKAGES) buildah mmdebstrap openssh-server \
 	msmtp php-cli libphp-phpmailer node-nodemailer \
 	mutt libsasl2-modules git-email libauthen-sasl-perl libmailtools-perl kannel spamassassin npm \

@@ -37,11 +37,8 @@ async def test_commands_use_the_current_address_on_request(stack, way):
     assert way == "job" or code != 0, shown
     assert all(word in shown for word in ("address_changed", "--to-current-address", "--to-original-address"))
     code, shown = await run_command(*words, "--to-original-address", "--home", str(stack.home))
-    listed = await stack.http.get(f"{stack.gateway}/v1/notifications", params={"user_id": mover.id})
-    if way != "repeat":  # the original address has bounced, and a replay leaves its dead letter alone
-        assert ("address_suppressed" in shown, len(listed.json()["notifications"])) == (True, 2), shown
-        return
     assert (code, "Warning" in shown) == (0, False), shown
+    listed = await stack.http.get(f"{stack.gateway}/v1/notifications", params={"user_id": mover.id})
     assert len(listed.json()["notifications"]) == 3
     ended = await stack.wait_settled(listed.json()["notifications"][0]["id"])
     assert (ended["recipient"]["address"], ended["reason"]) == (mover.old, "address_suppressed")

@@ -103,7 +103,7 @@ def test_unavailable_asks_for_a_request_id(key: str | None) -> None:
             assert ("`request_id`" in str(caught.value)) == (key is None)
 
 
-@pytest.mark.parametrize(("status", "code"), [(503, "starting"), (429, "rate_limited"), (429, "busy")])
+@pytest.mark.parametrize(("status", "code"), [(503, "starting"), (429, "rate_limited")])
 async def test_advice_keeps_the_error(ask: Both, remote: Remote, status: int, code: str) -> None:
     """The error keeps its fields, and can be pickled. A request over a limit was not accepted."""
     remote.replies(Reply(problem(status, code).body, status, headers={"Retry-After": "3600"}))

@@ -5,7 +5,6 @@ from datetime import timedelta
 from uuid import UUID, uuid4
 
 import pytest
-from playwright.async_api import expect
 
 from console.conftest import open_context, sign_in
 from tidings.client.http import RemoteProblem
@@ -258,11 +257,3 @@ async def test_ending_the_session_of_another_person(page, stack, tidings, browse
 def test_every_role_and_scope_is_explained():
     """The form for a new key explains each choice."""
     assert (ROLES.keys(), SCOPES.keys()) == ({*Role}, {*Scope})
-
-
-async def test_long_name_of_a_key(page):
-    """The error names the limit in words."""
-    await page.goto("/access/new")
-    await page.get_by_label("Name", exact=True).fill("x" * 101)
-    await page.get_by_role("button", name="Create key").click()
-    await expect(page.get_by_role("alert")).to_have_text("Enter a name of up to 100 characters")

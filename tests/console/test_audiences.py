@@ -93,7 +93,7 @@ async def test_adding_and_removing_people_of_a_list(page, check, stack):
     await check()
     await page.get_by_label("Email addresses or IDs").fill(f"{name}-ada")
     await page.get_by_role("button", name="Remove", exact=True).click()
-    await page.get_by_text("1 user removed.").wait_for()
+    await page.get_by_text("Saved.").wait_for()
     await page.get_by_text("1 user", exact=True).wait_for()
     # Links cannot put words into the page.
     await page.goto(f"{page.url.partition('?')[0]}?saved=Call+us")
@@ -380,18 +380,3 @@ async def test_filters_of_newsletters_respect_their_readers(page, check, stack):
     (await stack.http.post(link, data={"List-Unsubscribe": "One-Click"})).raise_for_status()
     await check_broadcast(f"Again {tag}")
     await page.get_by_text("No users in this audience would get this broadcast").wait_for()
-
-
-async def test_list_says_how_many_were_added_and_removed(stack, page):
-    """A name in the cell beside an address is not an ID, and removing a stranger changes nothing."""
-    name = f"tea-{uuid4().hex[:8]}"
-    for person in ("ada", "grace"):
-        await add_person(stack, f"{name}-{person}", email=f"{person}@{name}.example")
-    await add_list(page, name)
-    await page.get_by_text("Saved.").wait_for()
-    await page.get_by_label("Email addresses or IDs").fill(f"Ada Lovelace\tada@{name}.example")
-    await page.get_by_role("button", name="Add", exact=True).click()
-    await expect(page.locator(".done")).to_have_text("1 user added.")
-    await page.get_by_label("Email addresses or IDs").fill(f"grace@{name}.example")
-    await page.get_by_role("button", name="Remove", exact=True).click()
-    await expect(page.locator(".done")).to_have_text("No one was removed. These users are not on the list.")

@@ -4,7 +4,6 @@ import asyncio
 import csv
 from datetime import timedelta
 from uuid import uuid4
-from zoneinfo import ZoneInfo
 
 import pytest
 from playwright.async_api import expect
@@ -12,15 +11,12 @@ from playwright.async_api import expect
 from console.conftest import open_context, start_session
 from tidings.client.sdk import Tidings
 from tidings.console.audit.words import line_of
-from tidings.contracts.callbacks import NewCallbackEndpoint
 from tidings.contracts.keys import NewApiKey
 from tidings.contracts.scopes import Role
 from tidings.contracts.secrets import HIDDEN
 from tidings.contracts.users import NewUser, UserPatch
 from tidings.kit.audit.entries import AuditEntry
 from tidings.kit.ids import new_id, now
-
-ZONE = ZoneInfo("Asia/Tokyo")
 
 
 @pytest.mark.long
@@ -56,7 +52,7 @@ def test_replay_has_a_link():
     entry = AuditEntry(
         id=new_id(), at=now(), actor="ada", action="replay_job.started", subject="7", detail={"again": False}
     )
-    line = line_of(entry, {}, ZONE)
+    line = line_of(entry, {})
     assert (line.href, line.detail) == ("/dead-letters/replays/7", "again: no")
 
 
@@ -97,36 +93,4 @@ def test_values_stay_as_they_are():
     """A prefix, a list and a word that is usually left out are all shown unchanged."""
     detail = {"prefix": "tdg_live_-_3A", "events": ["reply_received"], "topic": "live", "mode": "live"}
     entry = AuditEntry(id=new_id(), at=now(), actor="a", action="api_key.rotated", subject="7", detail=detail)
-    assert line_of(entry, {}, ZONE).detail == "prefix: tdg_live_-_3A; events: reply_received; topic: live"
-
-
-async def test_entries_have_names_instead_of_ids(page, stack, receiver):
-    """An endpoint goes by its host, a user by their external id, and keys of one name differ."""
-    name = uuid4().hex
-    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
-        keys = [await tidings.api_keys.create(NewApiKey(name=name, role=Role.VIEWER)) for _ in range(2)]
-        await tidings.users.put(f"customer-{name}", NewUser())
-        endpoint = await tidings.callbacks.create(NewCallbackEndpoint(url=receiver.url))
-        await tidings.callbacks.rotate_secret(endpoint.id)
-        await page.goto("/audit-log")
-        await tidings.callbacks.delete(endpoint.id)
-    for words in (f"secret for the callback endpoint {endpoint.host}", f"added customer-{name}"):
-        await expect(page.get_by_role("row", name=words).first).to_be_visible()
-    options = page.get_by_label("Who", exact=True).get_by_role("option").filter(has_text=name)
-    await expect(options).to_have_text([f"{name} ({key.prefix}…)" for key in reversed(keys)])
-
-
-@pytest.mark.parametrize(
-    ("action", "detail"),
-    [
-        ("api_key.created", {"expires_at": "2030-01-31T23:00:00.123456Z"}),
-        (
-            "api_key.changed",
-            {"before": {"expires_at": None}, "after": {"expires_at": "2030-01-31T23:00:00Z"}},
-        ),
-    ],
-)
-def test_times_in_details_are_local(action, detail):
-    """The times in an entry are in the same zone as the time of the entry."""
-    entry = AuditEntry(id=new_id(), at=now(), actor="a", action=action, subject="7", detail=detail)
-    assert line_of(entry, {}, ZONE).detail.endswith(" 2030-02-01 08:00 JST")
+    assert line_of(entry, {}).detail == "prefix: tdg_live_-_3A; events: reply_received; topic: live"

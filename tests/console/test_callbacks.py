@@ -8,7 +8,6 @@ import pytest
 from playwright.async_api import expect
 
 from support.polling import eventually
-from support.world import fresh_address
 from tidings.client.sdk import Tidings
 from tidings.console.callbacks.words import arrived, not_taken, undone
 from tidings.console.layout.submitting import submit
@@ -21,8 +20,6 @@ from tidings.contracts.callbacks import (
     NewCallbackEndpoint,
 )
 from tidings.contracts.codes import Channel
-from tidings.contracts.keys import NewApiKey
-from tidings.contracts.scopes import Role
 
 
 @pytest.fixture
@@ -130,49 +127,6 @@ async def test_pages_warn_until_an_event_is_delivered(stack, page, check, receiv
     await page.get_by_text("The event was delivered.").wait_for()
     await page.goto("/callbacks")
     await page.get_by_text("All endpoints are healthy.").wait_for()
-    await tidings.callbacks.delete(endpoint.id)
-
-
-@pytest.mark.long
-async def test_endpoint_of_a_revoked_key_is_not_healthy(stack, page, check, receiver, tidings):
-    """No new notification can cause an event for the endpoint, and both of its pages say so."""
-    key = await tidings.api_keys.create(NewApiKey(name="old shop", role=Role.DEVELOPER))
-    endpoint = await tidings.callbacks.create(NewCallbackEndpoint(url=receiver.url, owner=key.id))
-    content = {"email": {"subject": "Hello", "text": "Hello"}}
-    request = {"request_id": "old", "to": fresh_address(), "category": "general", "content": content}
-    headers = {"Authorization": f"Bearer {key.key}"}
-    accepted = await stack.http.post(f"{stack.gateway}/v1/notifications", json=request, headers=headers)
-    assert accepted.is_success, accepted.text
-    await page.goto("/callbacks")
-    await page.get_by_text("All endpoints are healthy.").wait_for()
-    await tidings.api_keys.revoke(key.id)
-    cause = "Its API key was revoked or has expired"
-    for path in (f"/callbacks/{endpoint.id}", "/callbacks"):
-        await page.goto(path)
-        await expect(page.locator(".answer")).to_contain_text(cause)
-        await expect(page.get_by_role("main")).not_to_contain_text("healthy", ignore_case=True)
-        await check()
-    await tidings.callbacks.delete(endpoint.id)
-
-
-@pytest.mark.long
-async def test_result_of_sending_again_stays(stack, page, receiver, tidings):
-    """An event that fails later does not count as one of those that were sent again."""
-    endpoint = await tidings.callbacks.create(NewCallbackEndpoint(url=receiver.url, events=[EventType.SENT]))
-    receiver.answers = 503
-    await stack.accept()
-    await stack.accept()
-    await page.goto(f"/callbacks/{endpoint.id}")
-    again = page.get_by_role("button", name="Send 2 again")
-    await again.wait_for()
-    receiver.answers = 200
-    await again.click()
-    result = page.locator("#deliveries").get_by_role("status")
-    await expect(result).to_have_text("All 2 events were delivered.")
-    receiver.answers = 503
-    await stack.accept()
-    await page.get_by_text("No event has been delivered since").wait_for()
-    await expect(result).to_have_text("All 2 events were delivered.")
     await tidings.callbacks.delete(endpoint.id)
 
 

@@ -4,13 +4,10 @@ from html import unescape
 
 import httpx
 import pytest
-from playwright.async_api import expect
 
 from console.conftest import open_context, sign_in
 from support.timeouts import TIMEOUT
 from tidings.client.sdk import Tidings
-from tidings.contracts.keys import NewApiKey
-from tidings.contracts.scopes import Role, Scope
 
 
 async def test_signing_in_opens_the_requested_page(stack, browser):
@@ -151,28 +148,3 @@ async def test_large_forms_need_a_session(stack):
         await client.post("/sign-in", data={"key": stack.ready["api_key"]})
         answer = await client.post("/access/new", content=large)
         assert (answer.status_code, f'value="A{"ä" * 400_000}"' in answer.text) == (422, True)
-
-
-async def test_signing_in_opens_a_permitted_page(stack, browser):
-    """A key that cannot read the overview begins on the first page that it can read."""
-    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
-        key = await tidings.api_keys.create(NewApiKey(name="Writer", scopes=[Scope.TEMPLATES_READ]))
-    async with await open_context(stack, browser) as context:
-        page = await context.new_page()
-        await sign_in(page, key.key)
-        await expect(page.get_by_role("heading", level=1)).to_have_text("Templates")
-
-
-async def test_form_after_a_colleague_has_ended_the_session(stack, browser):
-    """The form offers to sign in, even while the console still remembers the session."""
-    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
-        key = await tidings.api_keys.create(NewApiKey(name="Leaving", role=Role.ADMIN))
-        async with await open_context(stack, browser) as context:
-            page = await context.new_page()
-            await sign_in(page, key.key)
-            await page.goto("/access/new")
-            await page.get_by_label("Name", exact=True).fill("billing")
-            session = await anext(one async for one in tidings.sessions.find() if one.api_key_id == key.id)
-            (await stack.http.delete(f"{stack.gateway}/v1/sessions/{session.id}")).raise_for_status()
-            await page.get_by_role("button", name="Create key").click()
-            await expect(page.get_by_role("alert")).to_contain_text("Your session has ended")

@@ -1,4 +1,4 @@
-"""The console on a phone and on a laptop."""
+"""The console on a phone."""
 
 from uuid import uuid4
 
@@ -7,18 +7,12 @@ from playwright.async_api import expect
 
 from tidings.client.sdk import Tidings
 from tidings.console.layout.navigation import NAVIGATION
-from tidings.contracts.audiences import NewAudience
-from tidings.contracts.users import NewCategory, NewUser
+from tidings.contracts.users import NewUser
 
 pytestmark = pytest.mark.long
 
 PHONE = {"width": 390, "height": 844}
 WORD = "Donaudampfschifffahrtsgesellschaftskapitän"
-LAPTOP = {"width": 1280, "height": 720}
-OVERFLOW = """(time, text) => {
-  time.textContent = text;
-  return time.scrollWidth - time.clientWidth;
-}"""
 
 
 async def test_navigation_is_a_menu(plain_page):
@@ -46,9 +40,6 @@ async def test_no_page_scrolls_sideways(stack, page):
         user = await tidings.users.add(
             NewUser(name=f"{WORD} {WORD}", email=f"{uuid4().hex}@{WORD[:30].lower()}.example")
         )
-        long_id = f"a{uuid4().hex}{uuid4().hex[:30]}"
-        await tidings.audiences.put(long_id, NewAudience(name=f"{WORD} {WORD}"))
-        await tidings.categories.put(long_id, NewCategory(name=f"{WORD} {WORD}"))
     await stack.accept(user_id=str(user.id), variables={"name": WORD, "link": "https://example.com"})
     await page.set_viewport_size(PHONE)
     too_wide = {}
@@ -58,15 +49,3 @@ async def test_no_page_scrolls_sideways(stack, page):
         if width > PHONE["width"]:
             too_wide[path] = width
     assert too_wide == {}
-
-
-async def test_times_fit_beside_a_timeline(stack, page):
-    """A time with its day stays in its column, instead of running into the text of the step."""
-    sent = await stack.accept()
-    await stack.wait_settled(sent)
-    await page.set_viewport_size(LAPTOP)
-    await page.route("**/events", lambda route: route.abort())  # an update would replace the times
-    await page.goto(f"/notifications/{sent}")
-    times = page.locator(".steps > li > time")
-    for place, text in enumerate(("yesterday 23:58:57", "28 May 2026 23:58:57")):
-        assert await times.nth(place).evaluate(OVERFLOW, text) == 0

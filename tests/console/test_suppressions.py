@@ -63,14 +63,3 @@ async def test_adding_an_address(stack, page):
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         (entry,) = [one async for one in tidings.suppressions.find(email="added@example.com")]
     assert (entry.reason, entry.source, entry.expires_at) == ("manual", "Her lawyer", None)
-
-
-async def test_adding_an_address_again(page):
-    """The page says that the first entry stays, instead of dropping the new explanation without a word."""
-    for explanation, notes in (("Her lawyer", 0), ("A phone call", 1)):
-        await page.goto("/suppressions/add")
-        await page.get_by_label("Email address or phone number").fill("twice@example.com")
-        await page.get_by_label("Explanation").fill(explanation)
-        await page.get_by_role("button", name="Add to the list").click()
-        await expect(page.get_by_role("region", name="Details")).to_contain_text("Her lawyer")
-        await expect(page.get_by_text("This entry already existed")).to_have_count(notes)

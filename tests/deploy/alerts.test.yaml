@@ -314,27 +314,6 @@ tests:
               summary: "relay rejects your account, your credentials, a sender or many recipients (email)"
               description: "Nothing is sent through relay until you have corrected its key or account. If it only rejects a sender, this applies to the emails of this sender. If it rejects many recipients in a row, their notifications and those with the priority bulk wait."
               runbook_url: docs/runbooks.md#tidingscredentialrefused
-  - name: a provider rejects every message
-    interval: 1m
-    input_series:
-      - series: 'tidings_provider_rejected_in_a_row{channel="email",provider="relay",instance="a"}'
-        values: 0x4 6x205
-      - series: 'tidings_provider_rejected_in_a_row{channel="email",provider="relay",instance="b"}'
-        values: 0x10 5x200
-      - series: 'tidings_partitions_until_seconds'
-        values: 9999999x200
-    alert_rule_test:
-      - eval_time: 12m
-        alertname: TidingsMessagesRejected
-        exp_alerts: []
-      - eval_time: 13m
-        alertname: TidingsMessagesRejected
-        exp_alerts:
-          - exp_labels: { channel: email, provider: relay, severity: page }
-            exp_annotations:
-              summary: "relay rejects every message (email)"
-              description: "relay has permanently rejected ten or more messages in a row. They are not retried, and their addresses may be suppressed."
-              runbook_url: docs/runbooks.md#tidingsmessagesrejected
   - name: a tenth of the emails bounces
     interval: 1m
     input_series:

@@ -52,12 +52,8 @@ def folder() -> Iterator[Path]:
 def store(folder: Path) -> Iterator[ImageStore]:
     """Both images of the Dockerfile, `tidings` and `tidings-simulator`."""
     store = ImageStore(folder)
-    official = {
-        name: image
-        for image, name in re.findall(r"(?m)^FROM (\S+/(\w+):\S+)", (ROOT / "Dockerfile").read_text())
-    }
-    store.make_python_image(official["python"])
-    store.make_postgres_image(official["postgres"])
+    lines = (ROOT / "Dockerfile").read_text().splitlines()
+    store.make_python_image(next(line.split()[1] for line in lines if line.startswith("FROM ")))
     try:
         store.build(ROOT, "tidings")
         store.build(ROOT, "tidings-simulator", target="simulator")
@@ -80,12 +76,9 @@ def test_the_image_has_what_services_need_and_no_more(store: ImageStore) -> None
 
 @pytest.mark.parametrize("program", ["pg_dump", "pg_restore"])
 def test_the_image_has_the_programs_for_backups(store: ImageStore, program: str) -> None:
-    """They start, in the version of the Compose files and in the newest one that the manual names."""
-    (newest,) = re.findall(r"\| PostgreSQL \| \d+ to (\d+) \|", (ROOT / "docs/operating.md").read_text())
-    container = store.container("tidings", hosts=[])
-    for path, version in {program: "17", f"/usr/lib/postgresql/{newest}/bin/{program}": newest}.items():
-        command = store.command(container, [], [path, "--version"])
-        assert f"{program} (PostgreSQL) {version}" in subprocess.check_output(command, text=True)
+    """They start, and have the version of PostgreSQL in the Compose files."""
+    command = store.command(store.container("tidings", hosts=[]), [], [program, "--version"])
+    assert f"{program} (PostgreSQL) 17." in subprocess.check_output(command, text=True)
 
 
 def test_the_image_can_trace(store: ImageStore) -> None:
@@ -203,7 +196,7 @@ async def _send(key: str) -> None:
 
 
 def test_default_command_delivers_an_email(store: ImageStore, folder: Path) -> None:
-    """With only a hosting platform's variables, the image sets up an empty database, sends and backs up."""
+    """With only the variables of a hosting platform, the image sets up an empty database and sends."""
     in_own_network(lambda: asyncio.run(_send_through_default_command(store, folder)))
 
 
@@ -231,11 +224,6 @@ async def _send_through_default_command(store: ImageStore, folder: Path) -> None
             store.container("tidings", hosts=[]), options, ["/usr/local/lib/health-check.sh"]
         )
         assert await (await asyncio.create_subprocess_exec(*check)).wait() == 0
-        # The server is newer than Debian's programs.
-        common = f"saved --without-secrets --database {database_url}"
-        script = f"tidings backup {common} && tidings restore --test {common}"
-        backup = store.command(store.container("tidings", hosts=[]), options, ["sh", "-c", script])
-        assert await (await asyncio.create_subprocess_exec(*backup)).wait() == 0
 
 
 async def _kill_with_children(process: asyncio.subprocess.Process) -> None:

@@ -24,7 +24,6 @@ NOTES = {
     "device.registered": "Also recorded when a device moves to another user.",
     "device.removed": "`why` is `device_limit` if another device replaced it.",
     "address.unsubscribed": "The subject is the list. The address is not recorded.",
-    "suppressions.bounces_removed": "An entry counts up to 1,000 addresses. The subject is the provider.",
     "suppressions.imported": "Each part of an import has an entry. The subject is the import.",
     "backup.restored": "`backup_time` is the time of the backup, unless it was a snapshot.",
     "old_database.copied": "`copied` counts the changes by kind. `unreadable` names the missing kinds.",

@@ -7,8 +7,7 @@ import pytest
 from support.timeouts import TIMEOUT
 from tidings.intake.replies import Rejected
 from tidings.intake.sizes import EmailMemory, EmailReader
-from tidings.kit.concurrency.memory_shares import MAX_LARGE_BODIES_BYTES
-from tidings.kit.concurrency.turns import MIB, Demand, Turns
+from tidings.kit.concurrency.turns import MAX_BYTES, MIB, Demand, Turns
 
 
 async def test_stalled_email_gives_its_turn_back():
@@ -20,12 +19,7 @@ async def test_stalled_email_gives_its_turn_back():
         reading = asyncio.create_task(EmailReader(stream, reservation, pause_seconds=0.01).read())
         await asyncio.sleep(0)
         assert reservation.needs_turn
-        await turns.take(
-            "other",
-            MAX_LARGE_BODIES_BYTES,
-            Demand(MAX_LARGE_BODIES_BYTES, peak=MAX_LARGE_BODIES_BYTES),
-            TIMEOUT,
-        )
+        await turns.take("other", MAX_BYTES, Demand(MAX_BYTES, peak=MAX_BYTES), TIMEOUT)
         stream.feed_data(b"\r\n.\r\n")
         with pytest.raises(Rejected) as rejected:
             await reading

@@ -159,7 +159,6 @@ async def test_every_alert_fires(watched: Watched, rabbit: RabbitNode) -> None:
     refused = await accept_many(stack, MANY, priority="critical")
     assert (await counted(stack, refused)).settled == {"failed": MANY}
     await watched.fires("TidingsBouncesOrComplaints", "TidingsSenderRefused", "TidingsDeadLettersRising")
-    await watched.fires("TidingsMessagesRejected")  # errors of the content count for each message
 
     await stack.faults({"provider": "smtp", "smtp_code": 421}, {"provider": "sendgrid", "status": 401})
     waiting = await accept_many(stack, MANY, priority="critical")

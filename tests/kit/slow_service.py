@@ -44,19 +44,6 @@ async def take_turn(request: Request[str, None, State]) -> str:
     return f"{len(await request.body())} bytes"
 
 
-async def count_batch(items: list[None]) -> list[int]:
-    return [len(items)] * len(items)
-
-
-arrivals = Batcher(count_batch)
-
-
-@get("/together", include_in_schema=False)
-async def together() -> int:
-    """How many of these requests have arrived together with this one."""
-    return await arrivals.submit(None)
-
-
 class SlowFastPath:
     """Responds to `/short`."""
 
@@ -82,7 +69,7 @@ async def main() -> None:
     settings = load_settings(HttpSettings, "slow", os.environ)
     authenticator = Authenticator(ServiceTokens("slow", settings.service_secret))
     app = build_app(
-        HttpApi(name="slow", version="1", routes=[slow, take, take_turn, together]),
+        HttpApi(name="slow", version="1", routes=[slow, take, take_turn]),
         authenticator=authenticator,
         checks={},
         provides=[],

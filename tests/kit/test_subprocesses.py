@@ -10,24 +10,18 @@ import signal
 import subprocess
 import sys
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from importlib import import_module
 from pathlib import Path
 
 import psutil
 import pytest
+from msgspec.structs import replace
 
-from support.polling import eventually
-from tidings.kit.concurrency.event_loop import run_in_loop
-from tidings.kit.concurrency.fair_queuing import URGENT, TrafficClass, current_traffic_class
-from tidings.kit.concurrency.sharing import sharing
 from tidings.kit.subprocesses.errors import CallFailed
-from tidings.kit.subprocesses.fork_server import open_fork_server
-from tidings.kit.subprocesses.limits import Cause, ForkRequest, LimitExceeded, ProcessLimits
-from tidings.kit.subprocesses.pool import ProcessLost, ProcessPool, open_pool
+from tidings.kit.subprocesses.limits import Cause, LimitExceeded, ProcessLimits
+from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 
 LIMITS = ProcessLimits(seconds=0.3, memory=64 * 1024 * 1024)
-PATIENT = ProcessLimits(seconds=30, memory=64 * 1024 * 1024)
 
 
 @pytest.fixture(scope="module")
@@ -125,115 +119,28 @@ async def test_response_for_cancelled_caller_is_discarded(pool: ProcessPool):
     assert await asyncio.gather(*(pool.run(operator.add, n, 0) for n in range(4))) == [0, 1, 2, 3]
 
 
-def has_ended(process: psutil.Process) -> bool:
-    try:
-        return process.status() == psutil.STATUS_ZOMBIE
-    except psutil.NoSuchProcess:
-        return True
+async def test_killed_idle_process_is_replaced(pool: ProcessPool):
+    """If an idle process was killed, the next call gets another one."""
+    pids = {await pool.run(os.getpid) for _ in range(4)}
+    for pid in pids:
+        os.killpg(os.getpgid(pid), signal.SIGKILL)
+    assert await pool.run(os.getpid) not in pids
 
 
-async def find_family(pool: ProcessPool) -> dict[str, psutil.Process]:
-    """The processes that the next call uses."""
+async def test_killed_idle_fork_shifts_no_response(pool: ProcessPool):
+    """A kernel without memory kills only the largest process. Each later call still gets its own result."""
     fork = psutil.Process(await pool.run(os.getpid))
-    return {"fork": fork, "supervisor": fork.parent(), "server": fork.parent().parent()}
+    fork.kill()
+    await asyncio.to_thread(fork.wait)
+    assert [await pool.run(str, number) for number in range(3)] == ["0", "1", "2"]
 
 
-@pytest.mark.parametrize("killed", ["fork", "supervisor", "server", "fork server", "fork supervisor server"])
-@pytest.mark.parametrize("is_noticed", [True, False], ids=["earlier", "just now"])
-async def test_killed_idle_process_is_replaced(killed: str, *, is_noticed: bool):
-    """Each later call gets its own result. This runs on uvloop, whose errors differ from asyncio's."""
-
-    async def kill_and_call() -> None:
-        async with open_pool(LIMITS, preload=[]) as pool:
-            family = await find_family(pool)
-            for name in killed.split():
-                family[name].kill()
-            if is_noticed:
-                ending = [*killed.split(), *(["supervisor"] if "fork" in killed else [])]
-                await eventually(lambda: all(has_ended(family[name]) for name in ending))
-                await asyncio.sleep(0.01)  # the event loop reads the end of the connection
-            assert await asyncio.gather(*(pool.run(str, number) for number in range(4))) == list("0123")
-
-    await asyncio.to_thread(run_in_loop, kill_and_call())
-
-
-KILLED_ONCE = """
-import os, pathlib
-if not pathlib.Path({mark!r}).exists():
-    pathlib.Path({mark!r}).touch()
-    os.kill(os.getpid(), 9)
-"""
-
-
-async def test_killed_call_is_repeated(pool: ProcessPool, tmp_path: Path):
-    """The kernel may kill an innocent call if memory is short, so that does not count as a limit."""
-    await pool.run(exec, KILLED_ONCE.format(mark=str(tmp_path / "killed")))
-    with pytest.raises(ProcessLost):
-        await pool.run(signal.raise_signal, signal.SIGKILL)
-    assert await pool.run(str, 1) == "1"
-
-
-async def test_calls_are_killed_before_their_service(pool: ProcessPool):
-    """If the container's memory is full, the kernel ends a call, however large the service is."""
-    assert int(await pool.run(Path.read_text, Path("/proc/self/oom_score_adj"))) == 1000
-
-
-async def test_idle_processes_end():
-    """They give all their memory back, and the next call starts new ones."""
-    async with open_fork_server(idle_seconds=0.1) as server:
-        pool = ProcessPool(server, ForkRequest(LIMITS, []), size=2, idle_seconds=0.1)
-        for _ in range(2):
-            pids = await pool.run(eval, "[(os := __import__('os')).getpid(), os.getppid(), os.getpgrp()]")
-            await eventually(lambda: not any(map(psutil.pid_exists, pids)))  # noqa: B023 - it is awaited here
-
-
-async def test_process_that_has_grown_is_replaced(pool: ProcessPool):
-    """Memory that a call leaves behind comes back even if the pool is never idle."""
-    grown = await pool.run(eval, "setattr(os := __import__('os'), 'kept', b'x' * 2**25) or os.getpid()")
-    assert await pool.run(os.getpid) != grown
-
-
-async def test_pools_share_their_fork_server():
-    """The pools of one process load Python once, and each keeps its own limits."""
-    with sharing():
-        async with open_pool(LIMITS, preload=[]) as small:
-            async with open_pool(ProcessLimits(seconds=30, memory=2**28), preload=[]) as large:
-                assert await small.run(os.getpgrp) == await large.run(os.getpgrp)
-                assert await large.run(eval, "len(bytes(10**8))") == 10**8
-            with pytest.raises(LimitExceeded):
-                await small.run(eval, "len(bytes(10**8))")
-
-
-@asynccontextmanager
-async def occupied_pool(folder: Path) -> AsyncIterator[ProcessPool]:
-    """A pool whose only slot is taken until something is written to the pipe `folder / "gate"`."""
-    os.mkfifo(folder / "gate")
-    async with open_pool(PATIENT, preload=[], size=1) as pool:
-        running = asyncio.create_task(pool.run(Path.read_text, folder / "gate"))
-        await asyncio.sleep(0)
-        yield pool
-        running.cancel()
-
-
-def start_call(pool: ProcessPool, traffic_class: TrafficClass) -> asyncio.Task[str]:
-    with current_traffic_class.set(traffic_class):
-        return asyncio.create_task(pool.run(str, traffic_class.source))
-
-
-async def test_urgent_call_waits_for_no_other(tmp_path: Path):
-    """It neither waits for the calls in the queue, nor for those that are running."""
-    async with occupied_pool(tmp_path) as pool:
-        assert await start_call(pool, TrafficClass(URGENT, "code")) == "code"
-        with pytest.raises(TimeoutError):
-            await pool.run_unless_busy(0.01, str)
-
-
-async def test_waiting_calls_take_turns(tmp_path: Path):
-    """A call does not wait for the whole backlog of another source."""
-    async with occupied_pool(tmp_path) as pool:
-        calls = [start_call(pool, TrafficClass(source=name)) for name in ["email"] * 3 + ["sms"]]
-        await asyncio.to_thread(Path.write_text, tmp_path / "gate", "open")
-        assert [await call for call in asyncio.as_completed(calls)] == ["email", "sms", "email", "email"]
+async def test_only_expendable_calls_are_killed_first(pool: ProcessPool):
+    """A killed call counts as too large. For a template, that would fail an innocent notification."""
+    score = Path("/proc/self/oom_score_adj")
+    assert await pool.run(Path.read_text, score) == await asyncio.to_thread(score.read_text)
+    async with open_pool(replace(LIMITS, expendable=True), preload=[]) as expendable:
+        assert int(await expendable.run(Path.read_text, score)) == 1000
 
 
 SERVICE = """
@@ -245,7 +152,7 @@ from tidings.kit.subprocesses.pool import open_pool
 
 async def show_child():
     async with open_pool(ProcessLimits(seconds=5, memory=2**26), preload=[]) as pool:
-        child = psutil.Process(await pool.run(os.getpgrp))
+        child = psutil.Process(await pool.run(os.getppid))
         files = [str(link.readlink()) for link in pathlib.Path(f"/proc/{child.pid}/fd").iterdir()]
         print(json.dumps([child.environ(), files, os.readlink(key_file)]))
 

@@ -1,7 +1,6 @@
 """Templates and values that take too much time or memory do not stop a worker."""
 
 import asyncio
-import os
 from collections.abc import AsyncIterator, Callable
 
 import pytest
@@ -9,8 +8,6 @@ import pytest
 from tidings.contracts.codes import Channel
 from tidings.contracts.email import RenderedEmail
 from tidings.contracts.templates import CompiledTemplate
-from tidings.kit.concurrency.sharing import sharing
-from tidings.kit.subprocesses.pool import ProcessLost
 from tidings.rendering import RenderError
 from tidings.rendering.bounded import BoundedRenderer, open_renderer
 from tidings.rendering.syntax.tags import EXPANDED_FIRST_NAME
@@ -37,10 +34,6 @@ ROW = "{% for i in items %}<td>{{ i.name|upper }}</td>{% if i.n > 1 %}{{ i.n }}{
         ROW,
         "{{ total|currency('EUR') }} {{ when|date('long') }}",
         "{{ a ~ b }}",
-        "{{ status|replace('_', ' ') }}",
-        "{% for a in b %}{% if a in c %}{{ a }}{% endif %}{% endfor %}",
-        "{% for a in b %}{% for c in a if c.state in ['new', 'paid'] %}{{ c.id }}{% endfor %}{% endfor %}",
-        "{% for c in comments %}{{ c.text|truncate(length=140, end=more) }}{% endfor %}",
         "{{ tags|join(', ') }} {{ names|join(' and ') }} {{ ratio * 100 }}",
         "https://example.com/{{ (token)|string|urlencode }}",
         f"Hi {{{{ {EXPANDED_FIRST_NAME} or 'there' }}}}",
@@ -63,9 +56,6 @@ def test_usual_templates_are_light(source: str) -> None:
         "{% set a = a, a %}",
         "{% set a %}{{ a }}{{ a }}{% endset %}",
         "{{ a|replace('', b) }}",
-        "{{ a|replace('', '--')|replace('', '--') }}",
-        "{% for a in b %}{% for c in b %}{{ 5 in b }}{% endfor %}{% endfor %}",
-        "{% for a in b %}{% for c in b if 5 not in b %}{% endfor %}{% endfor %}",
         "{{ a|join(b) }}",
         "{{ a|join('--')|join('--') }}",
         "{{ a * 999 * 999 }}",
@@ -91,13 +81,6 @@ async def test_heavy_and_light_templates_render_alike(renderer: BoundedRenderer,
     assert await renderer.render(RenderedEmail, light, values, (), {}) == await renderer.render(
         RenderedEmail, heavy, values, (), {}
     )
-
-
-async def test_services_share_their_processes() -> None:
-    """The gateway and the workers of one process render in the same subprocess."""
-    with sharing():
-        async with open_renderer() as gateway, open_renderer() as worker:
-            assert await gateway.run_limited(os.getpid) == await worker.run_limited(os.getpid)
 
 
 async def test_trial_without_a_process(make_email: Make, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -136,7 +119,6 @@ async def test_work_that_takes_no_steps_is_stopped(renderer: BoundedRenderer, ma
     ("text", "value", "words"),
     [
         ("{{ a|replace('x', 'y') }}", None, "`a` is null"),
-        ("{{ a|replace('x', a) }}", None, "`a` is null"),
         ("{{ a|replace('x', a.b.c) }}", {}, "`a.b` is undefined"),
         ("{{ a.items() }}", [1], "no attribute 'items'"),
         ("{{ a.items()|replace('x', 'y') }}", [1], "no attribute 'items'"),
@@ -217,7 +199,7 @@ async def test_failed_conversion_is_tried_again(monkeypatch: pytest.MonkeyPatch)
     async with open_renderer() as opened:
         with monkeypatch.context() as broken:
             broken.setenv("PYTHONHOME", "/nonexistent")
-            with pytest.raises(ProcessLost):
+            with pytest.raises((OSError, asyncio.IncompleteReadError)):
                 await opened.text_of(html)
         assert (await opened.text_of(html)).startswith("Again\n")
 

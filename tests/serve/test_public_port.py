@@ -144,23 +144,15 @@ def test_generated_keys_are_logged(container):
     assert generated == {("all", "push_vapid_private_key"), ("all", "email_dkim_key")}
 
 
-def open_files(process):
-    return [str(link.readlink()) for link in Path(f"/proc/{process.pid}/fd").iterdir()]
-
-
-async def test_process_for_templates_has_no_secret(container):
-    """It checks a partial without any setting, stored key or file in memory."""
-    headers = {"Authorization": f"Bearer {container.variables['TIDINGS_GATEWAY_BOOTSTRAP_API_KEY']}"}
-    async with http_client(f"http://127.0.0.1:{container.port}") as http:
-        response = await http.put("/v1/partials/greeting", json={"source": "Kind regards"}, headers=headers)
-    response.raise_for_status()
+def test_process_for_templates_has_no_secret(container):
+    """It has compiled the ready-made templates without any setting, stored key or file in memory."""
     children = psutil.Process(container.process.pid).children()
     assert children
     for child in children:
         assert [
             name for name in child.environ() if name.startswith("TIDINGS_") or name in container.variables
         ] == []
-        assert not any("memfd" in file for file in open_files(child))
+        assert not any("memfd" in str(link.readlink()) for link in Path(f"/proc/{child.pid}/fd").iterdir())
 
 
 @pytest.mark.parametrize("service", APIS)

@@ -12,7 +12,6 @@ import aiohttp.connector
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from cryptography.x509 import load_pem_x509_certificate
 
-from tidings.kit.tls import https_context
 from tidings.lab.simulator.faults import Faults
 from tidings.lab.simulator.providers.smtp.certificates import AUTHORITY_FILE, open_certificates
 
@@ -46,7 +45,6 @@ class Certificates:
 def trusted_certificates() -> Certificates:
     """Certificates that this process trusts from now on, and so do the programs that it starts."""
     certificates = Certificates(Path(tempfile.mkdtemp(prefix="certificates-")))
-    https_context().load_verify_locations(certificates.authority)  # for the sessions that are open
     os.environ["SSL_CERT_FILE"] = str(certificates.authority)
     # npm may need the authorities that the machine has added, to reach its registry.
     authorities = filter(None, [certificates.authority, os.environ.get("NODE_EXTRA_CA_CERTS")])

@@ -19,20 +19,6 @@ _BASE_ENVIRONMENT = {
     "SSL_CERT_FILE": f"{_CERTIFICATES}/ca-certificates.crt",
     "UV_SYSTEM_CERTS": "1",
 }
-_UNPACK_POSTGRES = """
-cd "$1" && mkdir -p lists/partial
-read -r mirror < <(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian')
-for suite in unstable experimental; do
-  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main"
-done >sources.list
-options=(-qq -o "Dir::Etc::SourceList=$PWD/sources.list" -o Dir::Etc::SourceParts=-)
-options+=(-o "Dir::State::Lists=$PWD/lists" -o "Dir::Cache=$PWD")
-apt-get "${options[@]}" update
-apt-get "${options[@]}" download "postgresql-client-$2"
-apt-get "${options[@]}" download "libpq5=$(dpkg-deb --field postgresql-client-*.deb Version)"
-for package in *.deb; do dpkg-deb --extract "$package" "$3"; done
-"""
-"""No release of Debian has the newest PostgreSQL. The machine's own sources stay as they are."""
 
 
 class ImageStore:
@@ -61,15 +47,6 @@ class ImageStore:
         Path(root, "usr/local/bin/python").symlink_to("/opt/python/bin/python3")
         variables = [word for pair in _BASE_ENVIRONMENT.items() for word in ("--env", "=".join(pair))]
         self._run("config", *variables, container)
-        self._run("commit", "--quiet", container, name)
-        self._run("rm", container)
-
-    def make_postgres_image(self, name: str) -> None:
-        """Create an image with the client programs and the libpq of the official PostgreSQL image `name`."""
-        container = self._run("from", "scratch")
-        version = name.rpartition(":")[2].partition("-")[0]
-        with tempfile.TemporaryDirectory() as folder:
-            _run(["bash", "-euc", _UNPACK_POSTGRES, "unpack", folder, version, self._run("mount", container)])
         self._run("commit", "--quiet", container, name)
         self._run("rm", container)
 

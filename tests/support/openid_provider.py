@@ -6,7 +6,6 @@ from base64 import urlsafe_b64encode
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from hashlib import sha256
-from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
 
 import httpx
@@ -18,19 +17,15 @@ from support.timeouts import TIMEOUT
 CLIENT = "tidings"
 SECRET = "s" * 43
 BACK = "http://console.example/done"
-_WITH_TLS = """
-import sys, oidc_provider_mock
-oidc_provider_mock.app().run("127.0.0.1", int(sys.argv[1]), ssl_context=(sys.argv[2], sys.argv[2]))
-"""
 
 
 class OpenIdProviderProcess:
     """A running provider. Its own name is the one in the request."""
 
-    def __init__(self, port: int, scheme: str) -> None:
-        self.url = f"{scheme}://127.0.0.1:{port}"
-        self.other_url = f"{scheme}://localhost:{port}"
-        self._http = httpx.AsyncClient(timeout=TIMEOUT, verify=False)  # noqa: S501 - Tidings has to verify it
+    def __init__(self, port: int) -> None:
+        self.url = f"http://127.0.0.1:{port}"
+        self.other_url = f"http://localhost:{port}"
+        self._http = httpx.AsyncClient(timeout=TIMEOUT)
 
     async def add(self, subject: str, **claims: object) -> None:
         """Add a person who can sign in there."""
@@ -74,21 +69,14 @@ class OpenIdProviderProcess:
 
 
 @asynccontextmanager
-async def openid_provider(
-    *options: str, certificate: Path | None = None
-) -> AsyncIterator[OpenIdProviderProcess]:
-    """A provider that runs for as long as the block. `options` are those of its command.
-
-    With a `certificate`, whose file also contains its key, it uses HTTPS.
-    """
+async def openid_provider(*options: str) -> AsyncIterator[OpenIdProviderProcess]:
+    """A provider that runs for as long as the block. `options` are those of its command."""
     port = free_port()
     command = [sys.executable, "-m", "oidc_provider_mock", "--port", str(port), *options]
-    if certificate:
-        command = [sys.executable, "-c", _WITH_TLS, str(port), str(certificate)]
     process = await asyncio.create_subprocess_exec(
         *command, stdout=asyncio.subprocess.DEVNULL, stderr=asyncio.subprocess.DEVNULL
     )
-    provider = OpenIdProviderProcess(port, "https" if certificate else "http")
+    provider = OpenIdProviderProcess(port)
     try:
         await eventually(provider.is_up)
         yield provider

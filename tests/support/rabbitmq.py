@@ -25,12 +25,6 @@ _CONFIG = """
 log.console = false
 raft.wal_max_size_bytes = 33554432
 """
-_TLS = """
-listeners.ssl.default = 127.0.0.1:{port}
-ssl_options.certfile = {file}
-ssl_options.keyfile = {file}
-ssl_options.verify = verify_none
-"""
 _NO_SPINNING = "+sbwt none +sbwtdcpu none +sbwtdio none"
 """By default, Erlang's schedulers actively wait for work."""
 _FEW_TICKS = " -rabbit quorum_tick_interval 60000 collect_statistics_interval 60000"
@@ -41,7 +35,6 @@ class RabbitNode:
     """One node with its data in a separate folder, until `remove`.
 
     `login` is both its user's name and the password. A node `beside` another one can join its cluster.
-    With a `certificate`, whose file also contains its key, it accepts TLS on `tls_port`.
     """
 
     def __init__(
@@ -51,7 +44,6 @@ class RabbitNode:
         login: str = "guest",
         management: bool = False,
         beside: RabbitNode | None = None,
-        certificate: Path | None = None,
     ) -> None:
         require_program(SERVER)
         self._folder = Path(tempfile.mkdtemp(prefix="tidings-rabbit-"))
@@ -65,10 +57,8 @@ class RabbitNode:
         self._server: subprocess.Popen[bytes] | None = None
         self._api_port = free_port() if management else None
         api = f"management.tcp.port = {self._api_port}\nmanagement.tcp.ip = 127.0.0.1\n" if management else ""
-        self.tls_port = free_port() if certificate else None
-        tls = _TLS.format(port=self.tls_port, file=certificate) if certificate else ""
         (self._folder / "rabbitmq.conf").write_text(
-            f"{_CONFIG}default_user = {login}\ndefault_pass = {login}\n{api}{tls}"
+            f"{_CONFIG}default_user = {login}\ndefault_pass = {login}\n{api}"
         )
         (self._folder / "enabled_plugins").write_text("[rabbitmq_management]." if management else "[].")
         self._installation = _lean_installation(self._folder / "rabbitmq")

@@ -59,7 +59,7 @@ async def test_taken_template_id(templates: httpx.AsyncClient, template_id: str,
     """The response is a conflict that says how to change the existing template."""
     answer = await templates.post("/templates", json={"id": template_id, **email("other")})
     assert (answer.status_code, answer.json()["code"]) == (409, "template_exists")
-    assert f"PUT /v1/templates/{template_id}" in answer.json()["detail"]
+    assert f"PUT /templates/{template_id}" in answer.json()["detail"]
     assert await subject_of(templates, f"/templates/{template_id}") == "v1"
 
 

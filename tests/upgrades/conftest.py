@@ -103,12 +103,6 @@ async def first_database(postgres_admin_url):
     return database
 
 
-async def publish_all_tables(database):
-    """Create a publication as Debezium does. Rows can then only change in tables with a replica identity."""
-    async with connected(database) as admin:
-        await admin.execute("create publication changes for all tables")
-
-
 @pytest.fixture
 def valkey():
     """A Valkey server for this test alone: other tests must not see the report of an earlier release."""

@@ -26,7 +26,6 @@ from upgrades.conftest import (
     THIRD_FORMAT,
     as_parameters,
     first_database,
-    publish_all_tables,
 )
 from upgrades.installation import API_KEY, open_installation
 from upgrades.seventh_format import stock_complaint, stock_newsletter, use_complaint, use_newsletter
@@ -176,7 +175,7 @@ async def test_rolling_deploy(installation, simulator, http, order):
 # The data of 1.4 includes that of 1.2 and 1.3, so these need not run for each change.
 @pytest.mark.parametrize("broker", ["postgres", RABBITMQ])
 @pytest.mark.parametrize("release", as_parameters(*RELEASES, long={SEVENTH_FORMAT, RELEASE_1_3}))
-async def test_upgrade_after_a_stop(installation, simulator, process_of_then, http, *, release, database):
+async def test_upgrade_after_a_stop(installation, simulator, process_of_then, http, *, release):
     """A release's data opens whole, and its queued messages arrive once. An outdated process is noticed."""
     await installation.start(process_of_then)
     user_id = await add_grace(http, "upgrade")
@@ -205,7 +204,6 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
             entry["allows"] = "required"
             del entry["next_try_at"]
 
-    await publish_all_tables(database)
     await installation.start(SERVICE_PROCESSES.start)
     await assert_whole(http, shown)
     assert [await send(http, request) for request in requests] == ids

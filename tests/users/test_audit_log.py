@@ -13,7 +13,6 @@ from tidings.client.internal.links import unsubscribe_path
 from tidings.kit.ids import now
 from tidings.kit.security.auth import ServiceTokens
 from users.conftest import MAX_DEVICES, AddUser, keep_addresses
-from users.test_bounce_removal import report
 
 CHANGE_NOTHING = {
     ("post", "/contacts"),
@@ -100,11 +99,6 @@ async def a_reply(client: httpx.AsyncClient) -> dict[str, str]:
 
 async def a_dead_address(client: httpx.AsyncClient) -> dict[str, str]:
     await client.post("/suppressions", json=bounced(ADDRESS))
-    return {}
-
-
-async def a_reported_bounce(client: httpx.AsyncClient) -> dict[str, str]:
-    await report(client, "audited")
     return {}
 
 
@@ -244,12 +238,6 @@ WRITES = [
         body={"email": ADDRESS},
         prepare=a_dead_address,
     ),
-    Write(
-        route="/suppressions/remove-bounces",
-        action="suppressions.bounces_removed",
-        body={"provider": "audited", "since": "2000-01-01T00:00:00Z", "until": "2999-01-01T00:00:00Z"},
-        prepare=a_reported_bounce,
-    ),
     Write(method="delete", route="/replies/{reply_id}", action="reply.deleted", prepare=a_reply),
 ]
 
@@ -287,7 +275,7 @@ async def test_entry_names_changed_fields_without_values(users: httpx.AsyncClien
     await users.put(f"/users/{user_id}/preferences", json={"push": False})
     logged = [(entry["action"], entry["detail"]) for entry in await entries(users, subject=user_id)]
     assert logged == [
-        ("preferences.changed", {"fields": ["push"], "turned_off": ["push"]}),
+        ("preferences.changed", {"fields": ["push"]}),
         ("user.changed", {"fields": ["locale", "attributes"]}),
         ("user.created", {"fields": ["name", "email", "locale"]}),
     ]

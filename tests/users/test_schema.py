@@ -54,7 +54,6 @@ async def test_every_path_is_described(schema: Schema) -> None:
         "/users/import/columns",
         "/users/import/dry-run",
         "/suppressions/import/dry-run",
-        "/suppressions/remove-bounces",
         "/users/{user_id}/choices",
         "/users/search",
         "/users/identify",

@@ -167,8 +167,6 @@ async def test_pages_name_sender_and_address(users: httpx.AsyncClient, add_user:
         ("Example Ltd", "Example Ltd"),
         ("Example <hello@example.com>", "Example"),
         ('"Doe, Ann" <a@example.com>', "Doe, Ann"),
-        ("Acme, Inc. <hello@shop.example>", "Acme, Inc."),
-        ("Acme, Inc.", "Acme, Inc."),
         ("hello@example.com", "hello@example.com"),
         (None, None),
     ],

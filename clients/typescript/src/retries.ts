@@ -85,7 +85,7 @@ export class Attempts {
 /** Throw an error again. `Unavailable` then says that another call may send a duplicate, if a request has no key. */
 export function explainDuplicates(error: unknown, requests: unknown[], defaults: Json = {}): never {
   const hasKey = (one: Json) => KEYS.some((name) => one[name] === undefined ? defaults[name] : one[name]);
-  if (!(error instanceof Unavailable) || error.status === 429 || requests.map(Object).every(hasKey)) {
+  if (!(error instanceof Unavailable) || error.code === "rate_limited" || requests.map(Object).every(hasKey)) {
     throw error;
   }
   const detail = `${error.problem.detail.replace(/\.$/, "")}. Tidings may have accepted the request, so another call ` +

@@ -97,7 +97,7 @@ test("`Unavailable` asks for a `request_id` only if another call could send a du
       assert.deepEqual([error.code, error.message.includes("`request_id`")], ["no_answer", !key]);
     }
   }
-  for (const [status, code] of [[503, "starting"], [429, "rate_limited"], [429, "busy"]] as const) {
+  for (const [status, code] of [[503, "starting"], [429, "rate_limited"]] as const) {
     const { client } = remote([problem(status, code, { "retry-after": "3600" })]);
     const error = await client.send(ADA, "welcome").catch((error) => error);
     assert.deepEqual([error.status, error.retry_after, /request_id/.test(error.message)], [status, 3600, status > 500]);

@@ -463,16 +463,6 @@ groups:
             rejects a sender, this applies to the emails of this sender. If it rejects many recipients in a row,
             their notifications and those with the priority bulk wait.
           runbook_url: docs/runbooks.md#tidingscredentialrefused
-      - alert: TidingsMessagesRejected
-        expr: sum by (channel, provider) (tidings_provider_rejected_in_a_row) >= 10
-        for: 2m
-        labels: { severity: page }
-        annotations:
-          summary: '{{ $labels.provider }} rejects every message ({{ $labels.channel }})'
-          description: >-
-            {{ $labels.provider }} has permanently rejected ten or more messages in a row. They are not retried, and
-            their addresses may be suppressed.
-          runbook_url: docs/runbooks.md#tidingsmessagesrejected
       - alert: TidingsBouncesOrComplaints
         expr: |
           sum by (provider, kind) (increase(tidings_receipts_total{kind="hard_bounce"}[1d]))

@@ -8,7 +8,6 @@ import aiohttp
 import click
 
 from tidings.client.http import Answer, problem_of
-from tidings.kit.tls import https_context
 
 RETRY_WINDOW_SECONDS: Final = 240.0
 """For how many seconds requests are repeated while none gets through: less than a service token lasts."""
@@ -21,8 +20,7 @@ def open_repeating_session() -> aiohttp.ClientSession:
 
     A write may have succeeded despite such a response, so callers must expect that its object exists.
     """
-    connector = aiohttp.TCPConnector(ssl=https_context())
-    return aiohttp.ClientSession(connector=connector, middlewares=[_Repeater()])
+    return aiohttp.ClientSession(middlewares=[_Repeater()])
 
 
 class _Repeater:

@@ -25,7 +25,6 @@ from tidings.kit.formats.surrogates import encode_json
 from tidings.kit.ids import new_id
 from tidings.kit.telemetry.logs import trace_headers
 from tidings.kit.telemetry.tracing.calls import client_trace_configs
-from tidings.kit.tls import https_context
 
 Params = Mapping[str, str | Sequence[str]]
 """Query parameters. A parameter with several values is repeated."""
@@ -429,7 +428,7 @@ def problem_of(answer: Answer) -> Problem:
 @asynccontextmanager
 async def open_session(*, connections: int = 50) -> AsyncIterator[aiohttp.ClientSession]:
     """Connections to other services, kept open between calls."""
-    connector = aiohttp.TCPConnector(limit=connections, keepalive_timeout=60, ssl=https_context())
+    connector = aiohttp.TCPConnector(limit=connections, keepalive_timeout=60)
     options: dict[str, Any] = {
         "auto_decompress": True,
         "trust_env": False,

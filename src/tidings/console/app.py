@@ -51,7 +51,6 @@ from tidings.console.sessions import openid_api
 from tidings.console.sessions.provider import SignInProvider
 from tidings.console.settings import ConsoleSettings
 from tidings.console.suppressions import api as suppressions
-from tidings.console.suppressions import runs as rejection_runs
 from tidings.console.templates import api as templates
 from tidings.console.templates import beginning as new_template
 from tidings.console.templates import editor, partial_publishing, partials, publishing
@@ -84,7 +83,6 @@ PAGES = [
     *person_destinations.routes,
     *person_merging.routes,
     *providers.routes,
-    *rejection_runs.routes,
     *replies.routes,
     *results.routes,
     *schedules.routes,

@@ -72,9 +72,7 @@ class EndpointState(StrEnum):
     STOPPED = "stopped"
     """Tidings has suspended or disabled it because of its responses."""
     OFF = "off"
-    """A person has disabled it, or stopped the work of its API key."""
-    KEY_ENDED = "key_ended"
-    """Its API key was revoked or has expired, so only that key's remaining work causes events."""
+    """A person has disabled it, or revoked its API key."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -205,7 +203,6 @@ class CallbackEndpoint(Outgoing, frozen=True, kw_only=True):
     failing_since: datetime | None = None
     old_secret_until: datetime | None = None
     last_attempt: CallbackAttempt | None = None
-    key_ended: bool = False
     created_at: datetime
     updated_at: datetime
 
@@ -228,8 +225,6 @@ class CallbackEndpoint(Outgoing, frozen=True, kw_only=True):
             if last and last.at < self.updated_at:
                 cause += ", before it was last changed or resumed"
             return EndpointHealth(EndpointState.FAILING, cause, self.failing_since)
-        if self.key_ended:
-            return EndpointHealth(EndpointState.KEY_ENDED, "Its API key was revoked or has expired")
         if last is None or last.at < self.updated_at:
             return EndpointHealth(EndpointState.UNCONFIRMED)
         return EndpointHealth(EndpointState.UNCONFIRMED if last.error else EndpointState.HEALTHY, last.error)

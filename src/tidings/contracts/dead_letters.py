@@ -20,7 +20,6 @@ from tidings.contracts.warnings import RequestWarning
 DEFAULT_RATE = 50.0
 MAX_RATE = 1_000.0
 ADDRESS_CHANGED: Final = "address_changed"
-ADDRESS_SUPPRESSED: Final = "address_suppressed"
 MAY_HAVE_ARRIVED: Final = "may_have_arrived"
 
 # Python's `$` lets a line end pass, hence the look-ahead.
@@ -282,15 +281,13 @@ class ReplayItems(Outgoing, frozen=True, kw_only=True):
 class ReplayPlan(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """The result that a replay job would have now. Template and user problems only show when it runs.
 
-    `broadcast_ids` lists the broadcasts that the dead letters come from, if there are any. Only the newest
-    500 are compared with the suppression list, and `unchecked` counts the `replayable` ones that were not.
+    `broadcast_ids` lists the broadcasts that the dead letters come from, if there are any.
     """
 
     matched: int
     replayable: int
     skipped: dict[str, int]
     broadcast_ids: list[UUID] = []
-    unchecked: int = 0
     warnings: list[RequestWarning] = []
 
 

@@ -17,14 +17,13 @@ MAX_TOKEN_SECONDS = 3_600
 MAX_OVERLAP_SECONDS = 7 * 24 * 3_600
 MAX_COUNTED_WORK = 10_000
 MAX_LISTED_WORK = 3
-MAX_NAME_LENGTH = 100
 
 Mode = Literal["live", "test"]
 KeyName = Annotated[
     str,
     Meta(
         min_length=1,
-        max_length=MAX_NAME_LENGTH,
+        max_length=100,
         pattern=r"^[^\x00]*$",
         description="The colleague or application that will use the key",
         examples=["billing"],

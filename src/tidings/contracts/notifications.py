@@ -494,7 +494,7 @@ class NewRepeat(Incoming, frozen=True, kw_only=True, omit_defaults=True):
 
     Secret values are deleted after sending, so you must give them again: in `variables`, or in `content` if
     that was confidential. The notification's `deleted_secrets` lists them. With `again`, it is sent even if
-    the user may get its broadcast twice, or if someone else has sent it again since `newest_seen`.
+    the user may get its broadcast twice.
     """
 
     reason: (
@@ -515,13 +515,6 @@ class NewRepeat(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     variables: dict[str, Any] = {}
     content: InlineContent | None = None
     to_current_address: ToCurrentAddress | UnsetType = UNSET
-    newest_seen: Annotated[
-        UUID | None,
-        Meta(
-            description="The newest repeat that you have seen, or the notification itself if it had none. "
-            "If there is a newer one, the request is rejected with `already_sent`"
-        ),
-    ] = None
 
 
 class Repeated(Outgoing, frozen=True, kw_only=True):

@@ -111,18 +111,6 @@ class ProviderRefusal(Outgoing, frozen=True, kw_only=True):
     detail: str
 
 
-class RejectionRun(Outgoing, frozen=True, kw_only=True):
-    """Five or more messages in a row that a provider has rejected permanently, whatever its codes were.
-
-    `since` and `until` are the times of the first and the last one, and `detail` is the last response.
-    """
-
-    since: datetime
-    until: datetime
-    count: int
-    detail: str
-
-
 class ProviderState(Outgoing, frozen=True, kw_only=True):
     """The health of one provider.
 
@@ -130,8 +118,7 @@ class ProviderState(Outgoing, frozen=True, kw_only=True):
     `health` is the worst one, and `resting` lists the workers that do not use the provider now. A problem
     began at `since`, `detail` has the provider's response, and `remedy` says what to do. If notifications
     wait because of it, `reason` is their code, and `until` the latest time of the next try. If only lower
-    priorities wait, `reserved_for` lists the others. `rejection_runs` are those of the last seven days,
-    newest first.
+    priorities wait, `reserved_for` lists the others.
     """
 
     channel: Channel
@@ -152,7 +139,6 @@ class ProviderState(Outgoing, frozen=True, kw_only=True):
     budget: BudgetLeft | None = None
     recent: RecentCalls
     last_refusal: ProviderRefusal | None = None
-    rejection_runs: list[RejectionRun] = []
     status_page: str | None = None
 
     @property

@@ -12,8 +12,6 @@ ON_SUPPRESSION_LIST: Final = "The address is on the suppression list: "
 """The reason of the entry follows."""
 ADDRESS_OPTED_OUT: Final = "The address has an opt-out, and this account has not confirmed the address"
 """Begins the detail of a notification that the account's own choices would allow."""
-TURNED_OFF: Final = "The user's preferences turn off "
-"""Begins the detail of a notification that is stopped by a switch, but not by an opt-out."""
 ON_PROVIDERS_LIST: Final = (
     "The provider did not send the email, because the address is on its own suppression list."
 )
@@ -60,8 +58,3 @@ def describe_sender(sender_id: str, address: str) -> str:
 def read_sender(detail: str | None) -> str:
     """The id and the address of the sender in the detail of the step `render`; empty if it names none."""
     return detail.removeprefix(_FROM) if detail and detail.startswith(_FROM) else ""
-
-
-def describe_switch(category: str | None, channel: str) -> str:
-    """A switch in the detail of the audit action `preferences.changed`."""
-    return f"{category}/{channel}" if category else channel

@@ -22,7 +22,6 @@ from tidings.delivery.outcome import Failed, Retry
 from tidings.delivery.pipeline.dry_runs import ChannelDryRuns
 from tidings.delivery.preparation.preparer import MessagePreparer
 from tidings.delivery.receipts.activity import KEPT_SECONDS, WebhookActivity
-from tidings.kit.diagnosis.findings import Finding
 from tidings.kit.errors import Conflict, Unavailable
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.ids import now
@@ -89,22 +88,6 @@ async def read_channel_providers(channel_providers: NamedDependency[ChannelProvi
 async def read_provider_setup(name: FromPath[str], setups: NamedDependency[ProviderSetups]) -> ProviderSetup:
     """Describe a provider and test its login, for `tidings providers verify`."""
     return await setups.read(name)
-
-
-@post(
-    "/providers/{name:str}/tries",
-    guards=[requires("dead-letters:write"), only_services],
-    status_code=200,
-    include_in_schema=False,
-)
-async def try_provider(
-    name: FromPath[str],
-    channel_providers: NamedDependency[ChannelProviders],
-    setups: NamedDependency[ProviderSetups],
-) -> Finding:
-    """End a provider's pauses, and test its login, for the console's "Try now"."""
-    await channel_providers.end_pauses(name)
-    return await setups.test_login(name)
 
 
 @get(

@@ -1,6 +1,7 @@
 """Settings of the email service."""
 
 import re
+from email.utils import parseaddr
 from functools import partial
 from pathlib import Path
 from typing import Annotated, Literal
@@ -23,7 +24,6 @@ from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.providers.smtp.server import IMPLICIT_TLS_PORT
 from tidings.email.senders.domains import EmailDomainConfig, open_domain
 from tidings.email.senders.sender import EmailSenders
-from tidings.kit.concurrency.memory_shares import MAX_EMAIL_FILES_BYTES
 from tidings.kit.formats.pasted_values import find_paste_mistake
 from tidings.kit.mail.addresses import UnusableAddress, ascii_domain, sender_address
 from tidings.kit.memory_files import find_source
@@ -120,7 +120,7 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
             "15",
             ge=10,
         ),
-    ] = MAX_EMAIL_FILES_BYTES // 2**20
+    ] = 15
 
     def __post_init__(self) -> None:
         """Convert the sender to a form that all programs read correctly, whatever its name contains.
@@ -141,7 +141,7 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
 
     def concerns(self) -> dict[str, str]:
         providers = self.providers()
-        domain = sender_address(self.sender).address.rpartition("@")[2]
+        domain = parseaddr(self.sender)[1].rpartition("@")[2]
         concerns = {**super().concerns(), **simulator_concerns(providers)}
         replaceable = {
             "TIDINGS_EMAIL_SMTP_HOST": self.smtp_host,

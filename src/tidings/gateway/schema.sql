@@ -47,10 +47,6 @@ CREATE TABLE attachment_uses (
         REFERENCES attachments(id) ON DELETE CASCADE
 );
 CREATE INDEX attachment_uses_by_attachment ON attachment_uses (attachment_id);
-CREATE TRIGGER delete_attachments_without_uses AFTER DELETE ON attachment_uses
-    REFERENCING OLD TABLE AS ended
-    FOR EACH STATEMENT
-    EXECUTE FUNCTION delete_attachments_without_uses();
 
 
 CREATE TABLE attachments (
@@ -60,14 +56,10 @@ CREATE TABLE attachments (
     content_type text NOT NULL,
     content_id text,
     content bytea NOT NULL,
-    stored_at timestamptz DEFAULT now() NOT NULL,
     CONSTRAINT attachments_pkey PRIMARY KEY (id)
 );
 ALTER TABLE attachments ALTER COLUMN content SET STORAGE EXTERNAL;
 CREATE INDEX attachments_by_notification ON attachments (notification_id);
-CREATE TRIGGER keep_needed_attachment BEFORE DELETE ON attachments
-    FOR EACH ROW
-    EXECUTE FUNCTION keep_needed_attachment();
 
 
 CREATE TABLE audit_log (
@@ -216,7 +208,6 @@ CREATE TABLE broadcasts (
     retry_after uuid,
     retry_up_to uuid,
     warm_up_period jsonb,
-    is_restored boolean DEFAULT false NOT NULL,
     CONSTRAINT broadcasts_owner_key_key UNIQUE (owner, key),
     CONSTRAINT broadcasts_pkey PRIMARY KEY (id)
 );
@@ -1009,26 +1000,6 @@ end
 $$;
 
 
-CREATE FUNCTION delete_attachments_without_uses() RETURNS trigger
-    LANGUAGE plpgsql
-    SET enable_seqscan TO 'off'
-    AS $$
-declare
-    files uuid[] := array(select distinct attachment_id from ended);
-begin
-    if files <> '{}' then
-        perform from attachments where id = any(files) order by id for no key update;
-        delete from attachments where id = any(array(
-            select id from attachments a
-            where id = any(files) and (select true from attachment_uses u where u.attachment_id = a.id limit 1) is null
-            order by id for update
-        ));
-    end if;
-    return null;
-end
-$$;
-
-
 CREATE FUNCTION delete_secrets() RETURNS trigger
     LANGUAGE plpgsql
     AS $$
@@ -1105,26 +1076,6 @@ begin
         select status = 'cancelled' and reason is distinct from 'not_needed' from notifications
         where id = asked limit 1
     ) is true;
-end
-$$;
-
-
-CREATE FUNCTION keep_needed_attachment() RETURNS trigger
-    LANGUAGE plpgsql
-    SET enable_seqscan TO 'off'
-    AS $$
-begin
-    if old.notification_id = 'ffffffff-ffff-ffff-ffff-ffffffffffff' and old.stored_at >= now() - interval '10 minutes' then
-        return null;
-    end if;
-    perform from attachment_uses u
-    where u.attachment_id = old.id and coalesce(
-        (select true from notifications n where n.id = u.notification_id limit 1),
-        (select true from dead_letters d where d.notification_id = u.notification_id limit 1),
-        (select true from broadcasts b where b.id = u.notification_id)
-    )
-    limit 1;
-    return case when not found then old end;
 end
 $$;
 

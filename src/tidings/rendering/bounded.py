@@ -6,7 +6,7 @@ from collections import OrderedDict
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
-from functools import partial
+from functools import cache
 from typing import Any, cast
 
 import msgspec
@@ -14,17 +14,15 @@ import msgspec
 from tidings.contracts.base import RenderedMessage
 from tidings.contracts.codes import Channel
 from tidings.contracts.templates import CompiledTemplate
-from tidings.kit.concurrency.fair_queuing import current_traffic_class
-from tidings.kit.concurrency.sharing import shared
+from tidings.kit.concurrency.fair_queuing import FairSemaphore
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
-from tidings.kit.subprocesses.pool import ProcessLost, ProcessPool, open_pool
+from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 from tidings.kit.telemetry.outages import log_outage
 from tidings.rendering.engine.times import RECIPIENT_ZONE
 from tidings.rendering.faults import Fault, RenderError
 from tidings.rendering.lint.source import PROVIDED
 from tidings.rendering.plaintext.conversion import text_from_rendered_html
 from tidings.rendering.renderer import Renderer
-from tidings.rendering.subprocess_calls import find_faults_in_subprocess, render_in_subprocess
 from tidings.rendering.syntax.tags import tag_contents
 from tidings.rendering.trials import ProvidedUses, Trial, find_faults, find_provided_uses, needs_user
 from tidings.rendering.weight import NEVER, max_light_bytes
@@ -68,6 +66,7 @@ class BoundedRenderer:
 
     def __init__(self, pool: ProcessPool) -> None:
         self._pool = pool
+        self._trial_slots = FairSemaphore(PROCESSES)
         self._renderer = Renderer()
         self._profiles: dict[tuple[str, int, Channel], _RenderProfile] = {}
         self._latest: OrderedDict[tuple[object, ...], object] = OrderedDict()
@@ -86,7 +85,6 @@ class BoundedRenderer:
 
         Raises:
             RenderError: also if rendering takes too much time or memory.
-            ProcessLost: a retry may help.
         """
         profile = self._cached_profile(template, kind.channel)
         values = _encode(variables)
@@ -100,12 +98,10 @@ class BoundedRenderer:
                 rendered = self._renderer.render(kind, template, variables, locales, extra, strict=strict)
                 self._keep_briefly(key, rendered)
             return cast("M | None", self._latest[key])
-        of_channel = current_traffic_class.get()._replace(source=kind.channel)  # channels take turns
         try:
-            with current_traffic_class.set(of_channel):
-                return await self._pool.run(
-                    render_in_subprocess, kind, template, variables, locales, extra, strict=strict
-                )
+            return await self._pool.run(
+                _render_in_subprocess, kind, template, variables, locales, extra, strict=strict
+            )
         except LimitExceeded as error:
             raise RenderError([_build_limit_fault(error)]) from error
 
@@ -118,16 +114,18 @@ class BoundedRenderer:
         if len(_encode(trial.variables)) <= profile.max_light_bytes:
             return find_faults(self._renderer, template, uses, trial)
         try:
-            return await self._pool.run_unless_busy(
-                TRIAL_WAIT_SECONDS, find_faults_in_subprocess, template, uses, trial
-            )
+            await asyncio.wait_for(self._trial_slots.acquire(), TRIAL_WAIT_SECONDS)
         except TimeoutError:
             return ()
+        try:
+            return await self._pool.run(_find_faults_in_subprocess, template, uses, trial)
         except LimitExceeded as error:
             return [_build_limit_fault(error)]
-        except ProcessLost as error:
+        except (OSError, asyncio.IncompleteReadError) as error:  # no process starts, or a new one dies too
             log_outage("accepted_unchecked", what="rendering", error=str(error))
             return ()
+        finally:
+            self._trial_slots.release()
 
     async def run_limited[**P, T](
         self, function: Callable[P, T], *args: P.args, **named: P.kwargs
@@ -177,9 +175,8 @@ class BoundedRenderer:
 
 @asynccontextmanager
 async def open_renderer() -> AsyncIterator[BoundedRenderer]:
-    """Open a `BoundedRenderer`. All services of a process share one pool of subprocesses."""
-    open_new = partial(open_pool, LIMITS, preload=[render_in_subprocess.__module__], size=PROCESSES)
-    async with shared(BoundedRenderer, open_new) as pool:
+    """Open a `BoundedRenderer` with its process pool. The subprocess starts when it is first needed."""
+    async with open_pool(LIMITS, preload=["tidings.rendering"], size=PROCESSES) as pool:
         yield BoundedRenderer(pool)
 
 
@@ -200,3 +197,27 @@ def _profile_template(template: CompiledTemplate, channel: Channel) -> _RenderPr
 def _build_limit_fault(error: LimitExceeded) -> Fault:
     cause = LIMITS.explain(error.cause)
     return Fault(path="$.content", message=f"the template takes too many resources: {cause}")
+
+
+@cache
+def _subprocess_renderer() -> Renderer:
+    """The renderer in the process for heavy templates."""
+    return Renderer()
+
+
+def _render_in_subprocess[M: RenderedMessage](
+    kind: type[M],
+    template: CompiledTemplate,
+    variables: Mapping[str, Any],
+    locales: Sequence[str | None],
+    extra: Mapping[str, str],
+    *,
+    strict: bool,
+) -> M | None:
+    return _subprocess_renderer().render(kind, template, variables, locales, extra, strict=strict)
+
+
+def _find_faults_in_subprocess(
+    template: CompiledTemplate, uses: ProvidedUses, trial: Trial
+) -> Sequence[Fault]:
+    return find_faults(_subprocess_renderer(), template, uses, trial)

@@ -20,7 +20,7 @@ def unknown_version(template_id: str, version: int | None) -> NotFound:
     if version is None:
         message = (
             f"The template {template_id} is not published yet. Read its draft, or publish it with "
-            f"POST /v1/templates/{template_id}/publish"
+            f"POST /templates/{template_id}/publish"
         )
     else:
         message = f"The template {template_id} has no version {version}"
@@ -30,6 +30,6 @@ def unknown_version(template_id: str, version: int | None) -> NotFound:
 def unknown_draft(template_id: str) -> NotFound:
     """The error for a template without a draft."""
     return NotFound(
-        f"The template {template_id} has no draft. Create one with PUT /v1/templates/{template_id}/draft",
+        f"The template {template_id} has no draft. Create one with PUT /templates/{template_id}/draft",
         code="unknown_draft",
     )

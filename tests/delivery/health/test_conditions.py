@@ -28,9 +28,9 @@ BOUNCE = Refused("smtp", ErrorOwner.RECIPIENT, "550 No such user", evidence=Evid
 class Calls:
     """The calls to a provider, at the time in `clock`."""
 
-    def __init__(self, route, *, for_devices=False):
+    def __init__(self, route):
         self.clock = 0.0
-        self.log = CallLog(lambda: self.clock, for_devices=for_devices)
+        self.log = CallLog(lambda: self.clock)
         self.route = replace(route, calls=self.log)
 
     def add(self, *responses, user_id=None):
@@ -66,7 +66,6 @@ async def test_only_a_recent_acceptance_proves_health(calls):
     [
         (OUTAGE, ProviderHealth.FAILING),
         (BOUNCE, ProviderHealth.MESSAGES_REJECTED),
-        (replace(BOUNCE, dead=True), ProviderHealth.MESSAGES_REJECTED),
         (Refused("smtp", ErrorOwner.CONTENT, "554 Spam"), ProviderHealth.MESSAGES_REJECTED),
         (
             Refused("smtp", ErrorOwner.CREDENTIAL, "554", evidence=Evidence.SENDER),
@@ -89,11 +88,11 @@ async def test_problem_starts_with_its_first_rejection(calls, refused, health):
     ("responses", "health"),
     [
         ([OUTAGE] * MANY_REJECTED + [BOUNCE], ProviderHealth.LAST_REJECTED),
-        ([replace(BOUNCE, dead=True), ACCEPTED] * 9, ProviderHealth.HEALTHY),
+        ([replace(BOUNCE, dead=True)] * 9, ProviderHealth.HEALTHY),
     ],
 )
 async def test_wrong_addresses_are_not_a_problem(calls, responses, health):
-    """Neither a bounce after an outage nor scattered bounces mean that every message is rejected."""
+    """Neither a bounce after an outage nor the old devices of a user mean that every message is rejected."""
     calls.add(ACCEPTED, *responses)
     assert calls.condition.health is health
 
@@ -115,23 +114,6 @@ async def test_few_rejections_are_neither_a_problem_nor_healthy(calls, count, de
     assert calls.log.last_refusal.detail == "554 Spam for a…@example.com"
     calls.clock += RECENT_SECONDS
     assert calls.condition.health is ProviderHealth.IDLE
-
-
-async def test_old_devices_are_not_a_problem(calls):
-    """A broadcast by push can end with many old devices. Only minutes without any success are a problem."""
-    pushes = Calls(calls.route, for_devices=True)
-    pushes.add(ACCEPTED, *[replace(BOUNCE, dead=True)] * 20)
-    assert (pushes.condition.health, list(pushes.log.runs)) == (ProviderHealth.HEALTHY, [])
-    pushes.add(*[replace(BOUNCE, dead=True)] * 20)
-    assert pushes.condition.health is ProviderHealth.MESSAGES_REJECTED
-
-
-async def test_run_of_rejections_is_remembered(calls):
-    """A run has five permanent rejections or more, of any kind, and only an accepted message ends it."""
-    spam = Refused("smtp", ErrorOwner.CONTENT, "554 Spam for ada@example.com")
-    calls.add(*[BOUNCE] * (MANY_REJECTED - 1), ACCEPTED)
-    calls.add(*[replace(BOUNCE, dead=True)] * MANY_REJECTED, OUTAGE, spam, ACCEPTED, BOUNCE)
-    assert [(one.count, one.detail) for one in calls.log.runs] == [(6, "554 Spam for a…@example.com")]
 
 
 async def test_known_error_of_the_setup_is_a_problem_for_a_while(calls):
@@ -177,12 +159,3 @@ async def test_failed_login_is_a_problem(calls):
     assert (calls.condition.health, calls.condition.age) == (ProviderHealth.DOWN, 20)
     calls.add(ACCEPTED)
     assert calls.condition.health is ProviderHealth.HEALTHY
-
-
-async def test_newer_response_replaces_failed_login(calls):
-    """A server that rejects the sender is not down, although the last test could not reach it."""
-    calls.log.add_login(OUTAGE)
-    rejected = Refused("smtp", ErrorOwner.CREDENTIAL, "553 Sender not owned", evidence=Evidence.SENDER)
-    calls.add(*[rejected] * MANY_REJECTED)
-    found = calls.condition
-    assert (found.health, found.detail) == (ProviderHealth.SENDER_REJECTED, rejected.detail)

@@ -174,60 +174,6 @@ async def test_workers_share_provider_states(settings, simulator, service_token,
         assert "5.7.8 Wrong password" in state.last_refusal.detail
 
 
-async def test_try_now_ends_the_pauses_of_other_workers(settings, own_valkey):
-    """Each worker has its own pauses, and only one gets the operator's request."""
-    settings = msgspec.structs.replace(settings, cache_url=own_valkey.url)
-    async with open_handler(settings) as asked, open_handler(settings) as other:
-        breaker = other.runtime.routes.by_name["smtp"].breaker
-        breaker.record_response(Refused("smtp", ErrorOwner.CREDENTIAL, "535", retry_after=3_000))
-        assert breaker.state is BreakerState.OPEN
-        await asked.runtime.providers.end_pauses("smtp")
-        async with other.runtime.providers.reporting():
-            await eventually(lambda: breaker.state is BreakerState.HALF_OPEN)
-
-
-async def test_try_now_keeps_a_pause_that_the_provider_asked_for(settings, own_valkey):
-    """`Retry-After` still applies."""
-    settings = msgspec.structs.replace(settings, cache_url=own_valkey.url)
-    async with open_handler(settings) as handler:
-        breaker = handler.runtime.routes.by_name["smtp"].breaker
-        breaker.record_response(Refused("smtp", ErrorOwner.THROTTLE, "429", retry_after=3_000))
-        await handler.runtime.providers.end_pauses("smtp")
-        assert breaker.state is BreakerState.PAUSED
-
-
-async def test_runs_of_several_workers_are_joined(settings, own_valkey):
-    """Rejections at the same time are one run, which every worker knows."""
-    settings = msgspec.structs.replace(settings, cache_url=own_valkey.url)
-    bounce = Refused("smtp", ErrorOwner.RECIPIENT, "550 5.1.1", dead=True, evidence=Evidence.UNCLEAR)
-    async with open_handler(settings) as first, open_handler(settings) as second:
-        for number in range(12):
-            (first, second)[number % 2].runtime.routes.by_name["smtp"].calls.add(bounce, 1, f"user-{number}")
-        async with (
-            first.runtime.providers.reporting(),
-            second.runtime.providers.reporting(),
-            open_handler(settings) as third,
-        ):
-
-            async def knows_the_run():
-                (state,) = (await third.runtime.providers.read()).providers
-                return [one.count for one in state.rejection_runs] == [12]
-
-            await eventually(knows_the_run)
-
-
-@pytest.mark.parametrize(
-    ("state", "health"),
-    [(BreakerState.HALF_OPEN, ProviderHealth.SENDER_REJECTED), (BreakerState.OPEN, ProviderHealth.DOWN)],
-)
-def test_newer_response_to_another_worker_ends_untested_outage(state, health):
-    """A worker that keeps failing may be the only one that cannot connect."""
-    old = ProviderRefusal(at=AT - timedelta(minutes=1), owner=ErrorOwner.OUTAGE, detail="Connection refused")
-    new = ProviderRefusal(at=AT, owner=ErrorOwner.CREDENTIAL, detail="553")
-    down = reported(health=ProviderHealth.DOWN, state=state, last_refusal=old)
-    assert together(down, reported(health=ProviderHealth.SENDER_REJECTED, last_refusal=new)).health is health
-
-
 async def test_provider_states_without_redis(settings, own_valkey):
     """A single worker reports only its own state, and says that others are missing."""
     on_own_valkey = msgspec.structs.replace(settings, cache_url=own_valkey.url)

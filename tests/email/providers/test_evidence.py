@@ -10,8 +10,6 @@ from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import Evidence, Refused
 from tidings.delivery.providers_file import ProviderConfig
 
-OTHER_DOMAIN = "This API key is not authorized to send emails from shop.example"
-UNVERIFIED = "The domain is unverified and requires DNS configuration."
 NO_DOMAIN = "Requested action not taken: mailbox unavailable invalid DNS MX or A/AAAA resource record"
 NOT_VERIFIED = "Message rejected: Email address is not verified. These identities failed the check:"
 SUBMISSION = "STOREDRV.Submission.Exception"
@@ -59,7 +57,6 @@ async def send_with_fault(simulator: Simulator, kind: str, **fault: object) -> R
         ("data", 454, "Throttling failure: Maximum sending rate exceeded", Evidence.PROVIDER),
         ("data", 554, f"{NOT_VERIFIED} hello@shop.example", Evidence.SENDER),
         ("data", 554, f"5.2.0 {SUBMISSION}:SendAsDeniedException", Evidence.SENDER),
-        ("data", 550, OTHER_DOMAIN, Evidence.SENDER),
         ("data", 554, f"{NOT_VERIFIED} Ada@Example.com", Evidence.UNCLEAR),
         ("data", 554, f"5.2.0 {SUBMISSION}:OutboundSpamException", Evidence.UNCLEAR),
         ("data", 550, "5.5.3 Too many recipients", Evidence.UNCLEAR),
@@ -110,15 +107,6 @@ async def test_evidence_of_api_error(
     assert (refused.owner, refused.evidence) == (ErrorOwner.CREDENTIAL, evidence)
 
 
-async def test_key_for_another_domain_affects_the_sender() -> None:
-    """If Resend's key is limited to another domain, only this sender's emails are affected."""
-    body = {"statusCode": 403, "message": OTHER_DOMAIN}
-    response = ApiError("resend", 403, body, ErrorOwner.CREDENTIAL).answer()
-    async with answering(response) as server, sending(config_of("resend", url=server.url)) as client:
-        refused = await client.refused()
-    assert (refused.owner, refused.evidence) == (ErrorOwner.CREDENTIAL, Evidence.SENDER)
-
-
 @pytest.mark.parametrize("kind", HTTP_KINDS)
 async def test_wrong_key_affects_the_provider(simulator: Simulator, kind: str) -> None:
     """A wrong key affects all emails, also if its status is not 401."""
@@ -132,8 +120,6 @@ async def test_wrong_key_affects_the_provider(simulator: Simulator, kind: str) -
     [
         ("sendgrid", 403, {"errors": [{"field": None, "message": "access forbidden"}]}),
         ("mailgun", 403, {"message": "Domain example.com is not allowed to send: Account disabled"}),
-        ("mailgun", 403, {"message": f"Domain example.com is not allowed to send: {UNVERIFIED}"}),
-        ("mailgun", 400, {"message": UNVERIFIED}),
         ("resend", 400, {"name": "validation_error", "message": "API key is invalid"}),
     ],
 )

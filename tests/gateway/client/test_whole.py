@@ -50,10 +50,8 @@ from tidings.contracts.users import (
 )
 from tidings.contracts.users.erasures import NewErasure
 from tidings.contracts.users.people import Identification
-from tidings.contracts.users.suppressions import BounceRemoval
 from tidings.gateway.front.proxy.services import service_of
 from tidings.inbox.items import back_end_api
-from tidings.kit.ids import now
 
 ID = UUID("01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a")
 AT = datetime(2026, 1, 31, 12, tzinfo=UTC)
@@ -232,9 +230,6 @@ CALLS: dict[str, Call] = {
     "GET /v1/suppressions": lambda t: anext(t.suppressions.find()),
     "POST /v1/suppressions": lambda t: t.suppressions.add(BOUNCED),
     "POST /v1/suppressions/import": lambda t: t.suppressions.import_many([BOUNCED]),
-    "POST /v1/suppressions/remove-bounces": lambda t: t.suppressions.remove_bounces(
-        BounceRemoval(provider="smtp", since=now(), until=now())
-    ),
     "GET /v1/suppressions/{}": lambda t: t.suppressions.read(ID),
     "DELETE /v1/suppressions/{}": lambda t: t.suppressions.remove(ID),
     "GET /v1/replies": lambda t: anext(t.replies.find()),

@@ -9,7 +9,6 @@ import pytest
 
 from gateway.growth.grown import BUSY_BROADCAST, BUSY_PERSON, BUSY_SCHEDULE
 from gateway.growth.plans import Sent, plan_of, work_of
-from gateway.growth.replays import preview_replay
 from tidings.contracts.broadcasts import BroadcastOutcome, BroadcastStatus
 from tidings.contracts.codes import Channel, Priority, Reason, Status
 from tidings.contracts.dead_letters import DeadLetterFilter, NewReplayJob
@@ -114,7 +113,7 @@ async def test_dead_letters_by_provider(watched):
 async def test_preview_of_a_replay(watched):
     """The preview of a replay of all dead letters does not look up each notification."""
     watched.forget()
-    plan = await preview_replay(watched)
+    plan = await ReplayStore(watched).plan(NewReplayJob(filter=DeadLetterFilter()), sandbox=False)
     [counting] = watched.forget()
     async with watched.transaction(timeout=60) as connection:
         work = await work_of(connection, counting)

@@ -4,7 +4,6 @@ from uuid import UUID
 
 import pytest
 
-from gateway.growth.replays import preview_replay
 from gateway.growth.sending_rows import (
     ADD_DEAD_LETTERS,
     ANALYSE,
@@ -17,10 +16,11 @@ from gateway.growth.sending_rows import (
     new_database,
     statements_of,
 )
-from tidings.contracts.dead_letters import DeadLetterFilter
+from tidings.contracts.dead_letters import DeadLetterFilter, NewReplayJob
 from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.broadcasts.corrections.retrying import BroadcastRetrier
 from tidings.gateway.sending.broadcasts.running.auto_pause import AutoPauser
+from tidings.gateway.sending.dead_letters.replays.store import ReplayStore
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
 from tidings.gateway.sending.removals.store import FollowerRemoval, RemovalStore
 from tidings.gateway.sending.revoking.store import KeyWorkStore
@@ -29,6 +29,7 @@ from tidings.kit.ids import now
 pytestmark = pytest.mark.expensive
 
 BROADCAST = UUID("01990000-0000-7000-8000-00000000b003")
+REPLAY_ALL = NewReplayJob(filter=DeadLetterFilter())
 REMOVAL = FollowerRemoval(BROADCAST, [str(id_of(SENT))], "team:4/", actor="", removed_at=now())
 
 
@@ -54,7 +55,7 @@ async def most_work(database, operation):
     ("operation", "usual_mode", "is_planned_again"),
     [
         (lambda database: DeadLetterStore(database, None).read_many([], only_tests=False), "custom", False),
-        (preview_replay, "custom", False),
+        (lambda database: ReplayStore(database).plan(REPLAY_ALL, sandbox=False), "custom", False),
         (lambda database: RemovalStore(database).waiting(REMOVAL, without=[]), "generic", True),
     ],
     ids=["dead letters", "replay preview", "removal"],
@@ -101,7 +102,7 @@ async def test_replay_preview_of_new_dead_letters(database):
     await database.execute(ANALYSE)
     await add_rows(database, BROADCAST, of_kind(DEAD, 200))
     await database.execute(ADD_DEAD_LETTERS)
-    work = await most_work(database, preview_replay(database))
+    work = await most_work(database, ReplayStore(database).plan(REPLAY_ALL, sandbox=False))
     assert work.rows < 20 * 200
     assert work.pages < 200
 

@@ -93,33 +93,6 @@ async def test_keyboard_is_enough(site: Site) -> None:
     assert await focus_in(page) == "Notifications. Unread: 2"
 
 
-async def test_held_enter_archives_one_message(site: Site) -> None:
-    """The repeats of a key that is held do not archive the messages that get the focus next."""
-    for title in ("First", "Second", "Third"):
-        await site.ring(title)
-    page = await site.open()
-    await opened(page)
-    await page.get_by_role("button", name="Move to archive").first.focus()
-    for _ in range(3):
-        await page.keyboard.down("Enter")
-    await page.keyboard.up("Enter")
-    await expect(page.get_by_role("listitem")).to_have_text([re.compile("Second"), re.compile("First")])
-
-
-async def test_focus_after_the_last_page(site: Site) -> None:
-    """When "Show more" disappears, the first new message gets the focus. Tab then stays in the list."""
-    await site.ring("Oldest")
-    await asyncio.gather(*(site.ring() for _ in range(PAGE_SIZE)))
-    page = await site.open()
-    await opened(page)
-    await page.get_by_role("button", name="Show more").press("Enter")
-    await expect(page.get_by_role("listitem")).to_have_count(PAGE_SIZE + 1)
-    assert await focus_in(page) == "Unread: Oldest"
-    for _ in range(3):
-        await page.keyboard.press("Tab")
-    assert await focus_in(page) == "Mark all as read"
-
-
 async def test_focus_stays_if_newer_message_leaves(site: Site) -> None:
     """A message is archived on another device, while the one below it has the focus."""
     await site.ring("First")

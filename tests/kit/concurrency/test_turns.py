@@ -5,13 +5,12 @@ import asyncio
 import pytest
 
 from support.timeouts import TIMEOUT
-from tidings.kit.concurrency.memory_shares import MAX_LARGE_BODIES_BYTES
 from tidings.kit.concurrency.sharing import sharing
-from tidings.kit.concurrency.turns import MAX_LASTING_BYTES, Demand, Turns, open_turns
+from tidings.kit.concurrency.turns import MAX_BYTES, MAX_LASTING_BYTES, Demand, Turns, open_turns
 from tidings.kit.errors import Unavailable
 
-HALF = MAX_LARGE_BODIES_BYTES // 2
-WHOLE = Demand(MAX_LARGE_BODIES_BYTES, peak=MAX_LARGE_BODIES_BYTES)
+HALF = MAX_BYTES // 2
+WHOLE = Demand(MAX_BYTES, peak=MAX_BYTES)
 
 
 async def start_taking(turns, holder, size, demand):
@@ -54,7 +53,7 @@ async def test_lasting_holders_leave_room():
 async def test_import_lets_arriving_emails_finish():
     """An import would fit beside parts of emails, but they could not finish for minutes. So it waits."""
     turns = Turns()
-    email = Demand(HALF, peak=MAX_LARGE_BODIES_BYTES - MAX_LASTING_BYTES)
+    email = Demand(HALF, peak=MAX_BYTES - MAX_LASTING_BYTES)
     for holder in ("first", "second"):
         await turns.take(holder, HALF // 4, email)
     size = MAX_LASTING_BYTES
@@ -72,13 +71,13 @@ async def test_wait_ends_with_busy():
     with pytest.raises(Unavailable) as refused:
         await turns.take("second", HALF, WHOLE, seconds=0)
     assert refused.value.code == "busy"
-    assert (await start_taking(turns, "first", MAX_LARGE_BODIES_BYTES, WHOLE)).done()
+    assert (await start_taking(turns, "first", MAX_BYTES, WHOLE)).done()
 
 
 async def test_growing_holders_with_calls_all_finish():
     """Bodies that grow together, and then call a service that takes a turn, stay within the memory."""
     turns = Turns()
-    part = MAX_LARGE_BODIES_BYTES // 12
+    part = MAX_BYTES // 12
     held = {}
     totals = []
 
@@ -100,7 +99,7 @@ async def test_growing_holders_with_calls_all_finish():
 
     await asyncio.gather(*(send() for _ in range(16)))
     assert len(totals) == 16 * 5
-    assert max(totals) <= MAX_LARGE_BODIES_BYTES
+    assert max(totals) <= MAX_BYTES
 
 
 async def test_services_of_a_process_share_the_turns():

@@ -125,10 +125,6 @@ SUPPRESSIONS = [
         "a try outlasts an outage", *BOUNCED, Until("outage"), *resets("m"), Until("afternoon"), *resets("n")
     ),
     story("a repeat is not part of the try", *BOUNCED, *resets("m"), Repeat("ada", "m")),
-    story(
-        "a replay waits for the end of a suppression",
-        *[*BOUNCED, Replay("ada"), Suppress("ada", reason=None), Replay("ada")],
-    ),
     story("rejected content uses no try", *BOUNCED, REJECT, *resets("m"), ACCEPT, Replay("ada")),
     story(
         "an expired email uses no try",

@@ -5,7 +5,7 @@ from dataclasses import replace
 from stories.application import given
 from stories.model import digests, identity
 from stories.model.people import User, topic_covers
-from stories.model.promise import Message, State, open_places
+from stories.model.promise import Message, State
 from stories.model.world import World
 from stories.steps.sending import Broadcast, Outbox, Recurrence, Row, Schedule
 from stories.steps.step import Step
@@ -158,14 +158,8 @@ class Replay(Action):
 
     def apply(self, world):
         for message in world.of(world.user(self.who)):
-            if message.has_dead_letter and not self._is_suppressed(world, message):
+            if message.has_dead_letter:
                 _send_again(world, message, to_current_address=self.to_current_address)
-
-    def _is_suppressed(self, world, message):
-        """A dead letter to a suppressed address stays as it is."""
-        again = replace(message, has_waited=False, named=None if self.to_current_address else message.named)
-        has_address = message.channel in ("email", "sms") and again.places
-        return has_address and not open_places(again, world.consent, world.now)
 
 
 class ReplayInJob(Replay):

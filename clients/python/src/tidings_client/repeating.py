@@ -4,7 +4,6 @@ import logging
 import random
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from http import HTTPStatus
 from time import monotonic
 
 import msgspec
@@ -99,8 +98,7 @@ def explaining_duplicates(requests: Iterable[Mapping[str, object]]) -> Iterator[
     try:
         yield
     except Unavailable as trouble:
-        is_refused = trouble.problem.status == HTTPStatus.TOO_MANY_REQUESTS
-        if is_refused or all(any(map(one.get, _KEYS)) for one in requests):
+        if trouble.code == "rate_limited" or all(any(map(one.get, _KEYS)) for one in requests):
             raise
         detail = (
             f"{trouble.problem.detail.rstrip('.')}. Tidings may have accepted the request, so another call "

@@ -24,7 +24,7 @@ NOT_TO_REPEAT: Final = frozenset(
         *("device.removed", "destination.removed"),
         *("notification.cancelled", "notifications.cancelled", "broadcast.paused", "broadcast.stopped"),
         *("schedule.paused", "schedule.ended", "replay_job.cancelled"),
-        *("partition.dropped", "audit_entries.dropped", "provider.tested", "provider.tried"),
+        *("partition.dropped", "audit_entries.dropped", "provider.tested"),
     }
 )
 """Actions whose effects are copied from the old database, or that have none to restore."""

@@ -97,8 +97,6 @@ def show_letter(letter: DeadLetterDetail) -> None:
 def show_plan(plan: ReplayPlan) -> None:
     matched = counted(plan.matched, "dead letter")
     out(f"{matched} found, {plan.replayable} would be replayed{_describe_skipped(plan.skipped)}")
-    if plan.unchecked:
-        out(f"Not compared with the suppression list yet: {plan.unchecked}")
     for one in plan.broadcast_ids:
         out(f"Those of the broadcast {one} follow its current content and speed.")
     show_warnings(plan.warnings)

@@ -9,7 +9,6 @@ from aio_pika.exceptions import CONNECTION_EXCEPTIONS, ChannelNotFoundEntity
 from tidings.cli.errors import CannotContinue
 from tidings.cli.setup.jobs import MAX_POLLS, POLL_SECONDS, BrokerCheck
 from tidings.contracts.queues import STATUS_QUEUE, WORK_QUEUES
-from tidings.kit.broker.rabbitmq.link import RabbitConnection
 
 CONNECT_TIMEOUT = 5.0
 
@@ -21,9 +20,7 @@ async def check_broker_is_free(check: BrokerCheck) -> None:
         CannotContinue: another Tidings does.
     """
     try:
-        connection = await aio_pika.connect(
-            check.broker_url, timeout=CONNECT_TIMEOUT, connection_class=RabbitConnection
-        )
+        connection = await aio_pika.connect(check.broker_url, timeout=CONNECT_TIMEOUT)
     except (OSError, TimeoutError, *CONNECTION_EXCEPTIONS):
         return  # the services report this, and wait
     async with connection:

@@ -78,12 +78,10 @@ class CallbacksClient(HttpClient):
         path = f"{PATH}/{endpoint_id}/deliveries/{delivery_id}/resend"
         return (await self._http.once("POST", path)).read(CallbackDelivery)
 
-    async def backlog(
-        self, endpoint_id: UUID, *, since: datetime | None = None, until: datetime | None = None
-    ) -> CallbackBacklog:
-        """Count the pending, failed and missed events between these times, which `recover` would send."""
+    async def backlog(self, endpoint_id: UUID, *, since: datetime | None = None) -> CallbackBacklog:
+        """Count the pending, failed and missed events since then, which `recover` would send."""
         path = f"{PATH}/{endpoint_id}/backlog"
-        return await self._http.read(CallbackBacklog, path, params=query(since=since, until=until))
+        return await self._http.read(CallbackBacklog, path, params=query(since=since))
 
     async def test(self, endpoint_id: UUID) -> CallbackTest:
         """Send a test event now and return the endpoint's response."""

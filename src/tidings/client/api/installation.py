@@ -11,7 +11,7 @@ from tidings.contracts.provider_tests import AcceptedProviderTest, NewProviderTe
 from tidings.contracts.providers import ProviderStates
 from tidings.contracts.webhook_records import WebhookRecord
 from tidings.kit.audit.entries import AuditEntries, AuditEntry
-from tidings.kit.diagnosis.findings import Diagnosis, Finding
+from tidings.kit.diagnosis.findings import Diagnosis
 
 
 class ProvidersClient(HttpClient):
@@ -25,11 +25,6 @@ class ProvidersClient(HttpClient):
         """A provider's settings and a new login. The call is not retried, because servers count logins."""
         response = await self._http.call("GET", f"/v1/providers/{channel}/{name}/setup", longer=3)
         return response.read(ProviderSetup)
-
-    async def try_now(self, channel: Channel, name: str) -> Finding:
-        """End a provider's pauses, and log in to it. The call is not retried."""
-        response = await self._http.call("POST", f"/v1/providers/{channel}/{name}/tries", longer=3)
-        return response.read(Finding)
 
     async def send_test(self, test: NewProviderTest) -> AcceptedProviderTest:
         """Send a real test message through one provider. The call is not retried."""

@@ -210,7 +210,6 @@ class NotificationsClient(HttpClient):
         variables: Mapping[str, Any] | None = None,
         content: InlineContent | None = None,
         to_current_address: bool | UnsetType = UNSET,
-        newest_seen: UUID | None = None,
         key: str | None = None,
     ) -> Repeated:
         """Send a notification again, as a new one. Calls with the same `key` send it only once.
@@ -220,8 +219,7 @@ class NotificationsClient(HttpClient):
 
         Raises:
             RemoteProblem: rejected; the notification may have expired or been redacted, or need a secret
-                (`deleted_secret`). If the user may get its broadcast twice, or it has a newer repeat than
-                `newest_seen` (`already_sent`), use `again`.
+                (`deleted_secret`). If the user may get its broadcast twice (`already_sent`), use `again`.
             RemoteUnavailable: no response, and it may have been sent. With your own `key`, you can safely
                 call again.
         """
@@ -232,7 +230,6 @@ class NotificationsClient(HttpClient):
             variables=dict(variables or {}),
             content=content,
             to_current_address=to_current_address,
-            newest_seen=newest_seen,
         )
         return await self._post_with_retries(
             Repeated, f"{PATH}/{notification_id}/repeat", body, key=key or str(new_id())

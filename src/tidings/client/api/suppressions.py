@@ -1,14 +1,12 @@
 """The suppression list, through the public API."""
 
 from collections.abc import Iterable
-from datetime import datetime
 from uuid import UUID
 
 from tidings.client.http import REPEATS, HttpClient
 from tidings.client.imports import Imported, import_each
 from tidings.client.paging import Listing, each, query
 from tidings.contracts.users import NewSuppression, Suppression, SuppressionReason, Suppressions
-from tidings.contracts.users.suppressions import BounceRemoval, RemovedBounces
 
 PATH = "/v1/suppressions"
 
@@ -34,9 +32,6 @@ class SuppressionsClient(HttpClient):
         phone: str | None = None,
         token: str | None = None,
         reason: SuppressionReason | None = None,
-        provider: str | None = None,
-        since: datetime | None = None,
-        until: datetime | None = None,
         expired: bool = False,
     ) -> Listing[Suppression, Suppressions]:
         """Entries that match all given filters, newest first. With `expired`, also expired ones."""
@@ -49,9 +44,6 @@ class SuppressionsClient(HttpClient):
             phone=phone,
             token=token,
             reason=reason,
-            provider=provider,
-            since=since,
-            until=until,
             expired=expired,
         )
 
@@ -62,7 +54,3 @@ class SuppressionsClient(HttpClient):
     async def remove(self, suppression_id: UUID, *, why: str | None = None) -> None:
         """Remove an entry; removing it twice is not an error. `why` is stored in the audit log."""
         await self._http.call("DELETE", f"{PATH}/{suppression_id}", params=query(why=why), attempts=REPEATS)
-
-    async def remove_bounces(self, removal: BounceRemoval) -> RemovedBounces:
-        """Remove the entries that a provider's hard bounces have added in a period."""
-        return await self._http.repeatable(RemovedBounces, "POST", f"{PATH}/remove-bounces", body=removal)

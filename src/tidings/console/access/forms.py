@@ -8,7 +8,7 @@ import msgspec
 
 from tidings.console.layout import datetimes
 from tidings.console.layout.forms import Form, state_of
-from tidings.contracts.keys import MAX_NAME_LENGTH, ApiKey, ApiKeyPatch, NewApiKey
+from tidings.contracts.keys import ApiKey, ApiKeyPatch, NewApiKey
 from tidings.contracts.scopes import Role, Scope
 
 SMTP_FIELDS: Final = ("smtp_category", "smtp_priority", "smtp_confidential")
@@ -71,8 +71,6 @@ def _shared_fields(form: Form, zone: ZoneInfo) -> dict[str, Any]:
     fields: dict[str, Any] = {"name": form.text("name").strip()}
     if not fields["name"]:
         raise ValueError("Enter a name for the key")
-    if len(fields["name"]) > MAX_NAME_LENGTH:
-        raise ValueError(f"Enter a name of up to {MAX_NAME_LENGTH} characters")
     senders = [*filter(None, [form.text("sender")]), *form.texts("senders")]
     fields["senders"] = list(dict.fromkeys(senders)) or None
     fields["expires_at"] = datetimes.typed(form.text("until"), zone) if form.text("until") else None

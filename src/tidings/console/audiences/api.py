@@ -23,7 +23,7 @@ from tidings.console.audiences.conditions import (
     typed_draft,
 )
 from tidings.console.layout.choices import OWN_CATEGORY, categories_of
-from tidings.console.layout.forms import Form, whole_number, without_id
+from tidings.console.layout.forms import Form, without_id
 from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import SEVERAL, people_known_as
 from tidings.console.layout.refusals import link_work
@@ -125,8 +125,6 @@ async def show_audience(
         why=await page.why(person.strip()),
         asked=person,
         saved=bool(saved),
-        added=whole_number(context.query.get("added", "")),
-        removed=whole_number(context.query.get("removed", "")),
     )
 
 
@@ -160,8 +158,7 @@ async def change_members(audience_id: FromPath[str], context: SignedIn) -> Respo
     if done.unknown:
         fault = f"{words} No user has these addresses or IDs"
         return await page.show(draft, people="\n".join(done.unknown), faults={"people": fault})
-    result = f"removed={done.removed}" if removing else f"added={done.added}"
-    return redirect(f"/audiences/{audience_id}?{result}")
+    return redirect(f"/audiences/{audience_id}?saved=yes")
 
 
 @routes.post("/audiences/{audience_id:str}/delete")
@@ -305,11 +302,9 @@ def _summarise_conditions(audience: Audience, broadcasts: Mapping[str, str]) -> 
 
 
 def _read_names(line: str) -> list[str]:
-    """The addresses and ids in a line, which may be pasted from a mail program or a spreadsheet."""
+    """The addresses and ids in a line, which may be pasted from a mail program."""
     if "@" not in line:
         return [line.strip()] if line.strip() else []  # an id can contain spaces
-    if "\t" in line:  # the other cells describe the same person
-        return [name for cell in line.split("\t") if "@" in cell for name in _read_names(cell)]
     if "<" not in line:
         return line.replace(",", " ").replace(";", " ").split()
     # Some programs write `Lee, Ann <…>` without quotes. "Lee" must not be taken for an id.

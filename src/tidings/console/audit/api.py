@@ -1,7 +1,6 @@
 """The audit log as a page, and all matching entries as a file."""
 
 import asyncio
-from collections import Counter
 from collections.abc import AsyncIterator, Callable, Mapping
 from typing import Any, Final
 
@@ -16,8 +15,7 @@ from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import names_of
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.spreadsheets import download
-from tidings.console.layout.submitting import Rejection, optional, submit
-from tidings.contracts.callbacks import CallbackEndpoints
+from tidings.console.layout.submitting import Rejection, submit
 from tidings.contracts.scopes import Scope
 from tidings.kit.audit.entries import AuditEntries, AuditEntry
 from tidings.kit.http.routes import Routes
@@ -60,13 +58,13 @@ async def audit_log(
         fault = "Enter the day as 2026-05-03"
     else:
         page, fault = (page, found.all_errors) if isinstance(found, Rejection) else (found, "")
-    names = await _fetch_names(context, page) | await keys
+    names = {**page.names, **await names_of(context, _people_in(page))}
     actors = {**ACTORS, **await keys}
     if actor and actor not in actors:
         actors[actor] = who(actor, names)
     return context.render(
         "audit/log.html",
-        lines=[line_of(entry, names, context.zone) for entry in page.entries],
+        lines=[line_of(entry, names) for entry in page.entries],
         asked=asked,
         actors=actors,
         actions={action: deed.words for action, deed in ACTIONS.items()},
@@ -111,32 +109,21 @@ async def _stream_log_lines(
     cursor: str | None = None
     while True:
         page = await found.page(cursor=cursor, limit=FILE_PAGE)
-        names = await _fetch_names(context, page)
+        names = {**page.names, **await names_of(context, _people_in(page))}
         for entry in page.entries:
-            yield line_of(entry, names, context.zone)
+            yield line_of(entry, names)
         cursor = page.next_cursor
         if cursor is None:
             return
 
 
-async def _fetch_names(context: RequestContext, page: AuditEntries) -> dict[str, str]:
-    """The names of the keys, people and callback endpoints in a page, by id."""
-    people = {person for entry in page.entries if (person := person_in(entry))}
-    names = page.names | await names_of(context, people)
-    if any(entry.action.startswith("callback_endpoint.") for entry in page.entries):
-        call = context.tidings.callbacks.find().page(limit=FILE_PAGE)
-        found = await optional(call, CallbackEndpoints(endpoints=[]))
-        names |= {str(one.id): one.name or one.host for one in found.endpoints}
-    return names
+def _people_in(page: AuditEntries) -> set[str]:
+    return {person for entry in page.entries if (person := person_in(entry))}
 
 
 async def _fetch_key_names(context: RequestContext) -> dict[str, str]:
-    """The newest API keys, to choose from. Keys of the same name differ by their beginnings."""
+    """The newest API keys, to choose from."""
     if not context.may(Scope.API_KEYS_READ):
         return {}
     page = await context.tidings.api_keys.find().page(limit=FILE_PAGE)
-    uses = Counter(key.name for key in page.api_keys)
-    return {
-        str(key.id): f"{key.name} ({key.prefix}…)" if uses[key.name] > 1 else key.name
-        for key in page.api_keys
-    }
+    return {str(key.id): key.name for key in page.api_keys}

@@ -1,20 +1,16 @@
 """Entries of the audit log as sentences: who did what to what."""
 
-import re
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote
-from zoneinfo import ZoneInfo
 
 from tidings.console.layout.words import in_words
 from tidings.contracts.codes import Channel
 from tidings.kit.audit.entries import AuditEntry
 
 DETAIL_CHARS: Final = 300
-_TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)")
 
 
 class Phrase(NamedTuple):
@@ -36,7 +32,6 @@ ACTIONS: Final[Mapping[str, Phrase]] = {
     "notifications.cancelled": Phrase("cancelled notifications of", "thing"),
     "notification.repeated": Phrase("resent the notification", "notification"),
     "provider.tested": Phrase("sent a test message through the provider", "thing"),
-    "provider.tried": Phrase("ended the pauses of the provider", "thing"),
     "inbox_message.withdrawn": Phrase("withdrew the inbox message", "notification"),
     "inbox_messages.marked": Phrase("marked inbox messages of", "person"),
     "inbox_messages.withdrawn": Phrase("withdrew inbox messages"),
@@ -97,7 +92,6 @@ ACTIONS: Final[Mapping[str, Phrase]] = {
     "suppressions.imported": Phrase("imported addresses to the suppression list"),
     "suppression.extended": Phrase("extended the suppression of an address or device"),
     "suppression.removed": Phrase("removed an address or device from the suppression list"),
-    "suppressions.bounces_removed": Phrase("removed the suppressions after bounces at the provider", "thing"),
     "reply.deleted": Phrase("deleted a reply to a text message"),
     "template.created": Phrase("created the template", "template"),
     "template.draft_saved": Phrase("saved a draft of", "template"),
@@ -174,8 +168,8 @@ def person_in(entry: AuditEntry) -> str:
     return str(entry.detail.get("user_id") or (entry.subject if is_subject else ""))
 
 
-def line_of(entry: AuditEntry, names: Mapping[str, str], zone: ZoneInfo) -> LogLine:
-    """An entry as a sentence, with times in a `zone`. `names` has keys, people and endpoints by id."""
+def line_of(entry: AuditEntry, names: Mapping[str, str]) -> LogLine:
+    """An entry as a sentence. `names` maps ids to the names of keys and people."""
     deed = ACTIONS.get(entry.action, Phrase(in_words(entry.action.replace(".", " ")), "thing"))
     subject = person_in(entry) if deed.kind == "person" else entry.subject
     if entry.action == "session.ended":
@@ -184,7 +178,6 @@ def line_of(entry: AuditEntry, names: Mapping[str, str], zone: ZoneInfo) -> LogL
         subject = _SELECTIONS.get(subject, subject)
     thing = names.get(subject) or str(entry.detail.get("name") or subject) if deed.kind else ""
     page = PAGES.get(deed.kind)
-    detail = _with_local_times(entry.detail, zone)
     return LogLine(
         entry=entry,
         who=who(entry.actor, names),
@@ -192,9 +185,9 @@ def line_of(entry: AuditEntry, names: Mapping[str, str], zone: ZoneInfo) -> LogL
         thing=thing,
         href=page and page + quote(subject, safe=""),
         detail=(
-            _key_change_in_words(detail["before"], detail["after"])
+            _key_change_in_words(entry.detail["before"], entry.detail["after"])
             if entry.action == "api_key.changed"
-            else _in_words(detail, names, shown={thing, subject})
+            else _in_words(entry.detail, names, shown={thing, subject})
         ),
     )
 
@@ -203,17 +196,6 @@ def who(actor: str, names: Mapping[str, str]) -> str:
     if actor in SERVICES:
         return f"The {actor} service"
     return ACTORS.get(actor) or names.get(actor, actor)
-
-
-def _with_local_times(detail: Mapping[str, Any], zone: ZoneInfo) -> dict[str, Any]:
-    local = dict(detail)
-    for name, value in detail.items():
-        if isinstance(value, dict):
-            local[name] = _with_local_times(value, zone)
-        elif isinstance(value, str) and _TIME.fullmatch(value):
-            with suppress(ValueError, OverflowError):  # a text can look like a time
-                local[name] = f"{datetime.fromisoformat(value).astimezone(zone):%Y-%m-%d %H:%M %Z}"
-    return local
 
 
 def _in_words(detail: Mapping[str, Any], names: Mapping[str, str], *, shown: set[str]) -> str:
@@ -238,7 +220,7 @@ def _describe_detail(name: str, value: Any, names: Mapping[str, str]) -> str:  #
 def _key_change_in_words(before: Mapping[str, Any], after: Mapping[str, Any]) -> str:
     """The change of an API key. It is never shortened, because each permission matters."""
     changes = [
-        f"{label}: from {_key_value(before[name]) or unset} to {_key_value(after[name]) or unset}"
+        f"{label}: from {_key_value(name, before[name]) or unset} to {_key_value(name, after[name]) or unset}"
         for name, (label, unset) in _KEY_FIELDS.items()
         if name in after
     ]
@@ -250,12 +232,16 @@ def _key_change_in_words(before: Mapping[str, Any], after: Mapping[str, Any]) ->
     return "; ".join(changes)
 
 
-def _key_value(value: object) -> str | None:
+def _key_value(name: str, value: object) -> str | None:
     if isinstance(value, bool):
         return _format_value(value)
     if isinstance(value, list):
         return ", ".join(value)
-    return value if isinstance(value, str) else None
+    if not isinstance(value, str):
+        return None
+    if name == "expires_at":
+        return f"{datetime.fromisoformat(value):%Y-%m-%d %H:%M %Z}"
+    return value
 
 
 def _format_value(value: object) -> str:

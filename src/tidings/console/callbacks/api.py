@@ -31,7 +31,7 @@ from tidings.contracts.callbacks import (
 from tidings.contracts.keys import ApiKey
 from tidings.contracts.scopes import Scope
 from tidings.kit.http.routes import Routes
-from tidings.kit.ids import now, uuid_of
+from tidings.kit.ids import uuid_of
 
 EVENTS: Final = [event.value for event in EventType if event not in {EventType.EVERY, EventType.TEST}]
 MAX_KEYS: Final = 200
@@ -104,7 +104,7 @@ async def recover(endpoint_id: FromPath[str], context: SignedIn) -> Response[Any
     its_id = _parse_id(endpoint_id)
     form = context.form
     typed = form.text("since")
-    since = _parse_time(typed, context)
+    since = _parse_since(typed, context)
     if isinstance(since, str):
         return await _endpoint_page(its_id, context, fault=since)
     since = since or (await context.tidings.callbacks.read(its_id)).created_at
@@ -112,8 +112,7 @@ async def recover(endpoint_id: FromPath[str], context: SignedIn) -> Response[Any
     count = (form.number("count") or 0) + recovered.recovered
     if recovered.more:
         return context.render("callbacks/recovering.html", endpoint_id=its_id, since=typed, count=count)
-    result = {"again": count, "since": typed, "until": now().isoformat()}
-    return redirect(f"/callbacks/{its_id}?{urlencode(result)}")
+    return redirect(f"/callbacks/{its_id}?{urlencode({'again': count, 'since': typed})}")
 
 
 @routes.get("/{endpoint_id:str}/{delivery_id:str}")
@@ -157,21 +156,15 @@ async def _endpoint_page(
     asked = context.query
     callbacks = context.tidings.callbacks
     typed = (context.form.text("since") or asked.get("since", "")).strip()
-    since = _parse_time(typed, context)
-    start = since if isinstance(since, datetime) else None
+    since = _parse_since(typed, context)
     state = asked.get("status", "")
     chosen = DeliveryStatus(state) if state in set(DeliveryStatus) else None
     found, backlog, deliveries = await asyncio.gather(
         callbacks.read(its_id),
-        callbacks.backlog(its_id, since=start),
+        callbacks.backlog(its_id, since=since if isinstance(since, datetime) else None),
         callbacks.deliveries(its_id, status=chosen).page(cursor=asked.get("cursor")),
     )
     again = whole_number(asked.get("again", ""))
-    # Later events were not sent again, so they are no part of the result.
-    until = _parse_time(asked.get("until", ""), context)
-    left = (
-        await callbacks.backlog(its_id, since=start, until=until) if isinstance(until, datetime) else backlog
-    )
     return context.render(
         "callbacks/endpoint.html",
         owner=await _name_of_key(context, found.owner),
@@ -192,13 +185,12 @@ async def _endpoint_page(
         chosen=chosen,
         states=[{"value": one, "word": mark.word} for one, mark in words.DELIVERY_MARKS.items()],
         again=again,
-        there=None if again is None else words.arrived(again, left),
-        left=left,
+        there=None if again is None else words.arrived(again, backlog),
         tested=tested,
     )
 
 
-def _parse_time(typed: str, context: RequestContext) -> datetime | str | None:
+def _parse_since(typed: str, context: RequestContext) -> datetime | str | None:
     """The typed time, in the person's time zone. None if the field is empty; a message if it is invalid."""
     if not typed.strip():
         return None

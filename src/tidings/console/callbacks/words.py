@@ -30,7 +30,6 @@ _ENDPOINT_MARKS: Final = {
     EndpointState.UNCONFIRMED: StateLabel("Not confirmed", "○", "open"),
     EndpointState.FAILING: StateLabel("Failing", "↻", "late"),
     EndpointState.OFF: StateLabel("Disabled", "■", "off"),
-    EndpointState.KEY_ENDED: StateLabel("API key ended", "⊘", "late"),
 }
 
 
@@ -87,8 +86,6 @@ def summarise_endpoints(endpoints: Sequence[CallbackEndpoint], *, whole: bool) -
     """A sentence about a page of endpoints. `whole`: there are no other pages."""
     ill = [one for one in endpoints if one.health.since]
     if not ill:
-        if ended := next((one for one in endpoints if one.health.state is EndpointState.KEY_ENDED), None):
-            return f"{ended.host} gets no events about new notifications. {ended.health.cause}."
         healthy = sum(one.health.state is EndpointState.HEALTHY for one in endpoints)
         if whole and healthy == len(endpoints):
             return "All endpoints are healthy."

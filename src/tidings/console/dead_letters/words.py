@@ -78,7 +78,6 @@ CAUSES: Final = {
 CHOOSE_ADDRESS: Final = "Nothing was sent. Choose the address below."
 SKIPPED: Final = {
     "address_changed": "to a user who has another address now",
-    "address_suppressed": "to a suppressed address",
     "already_replayed": "already replayed",
     "already_sent": "that the user may already have",
     "broadcast_ended": "of a stopped broadcast",

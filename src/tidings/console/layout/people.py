@@ -32,13 +32,14 @@ async def people_with(context: RequestContext, user_ids: Iterable[str]) -> dict[
 
 
 async def names_of(context: RequestContext, user_ids: Iterable[str]) -> dict[str, str]:
-    """The name, address, phone number or external id of each person. People without any are left out."""
+    """The name, address or phone number of each person. People without any are left out."""
     people = await people_with(context, user_ids)
     return {user_id: name for user_id, one in people.items() if (name := _choose_display_name(one))}
 
 
 def _choose_display_name(user: User) -> str | None:
-    return user.name or user.address or user.external_id
+    # A team's room has no address that can be shown.
+    return user.name or user.address or (user.external_id if user.destinations else None)
 
 
 def is_id(text: str) -> bool:

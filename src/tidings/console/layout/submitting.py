@@ -15,7 +15,6 @@ Kinds = Collection[str | HTTPStatus]
 """Kinds of problems: their codes, their statuses, or `INVALID_FIELDS`."""
 
 INVALID_FIELDS: Final = "any problem that lists fields"
-NOT_SIGNED_IN: Final = (HTTPStatus.UNAUTHORIZED,)
 NOT_ALLOWED: Final = (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN)
 
 OPTIONAL_SECONDS: Final = 5.0
@@ -49,7 +48,7 @@ class Rejection:
         return faults or {"": self.detail}
 
 
-async def submit[T](call: Awaitable[T], *, only: Kinds = (), unless: Kinds = NOT_SIGNED_IN) -> T | Rejection:
+async def submit[T](call: Awaitable[T], *, only: Kinds = (), unless: Kinds = ()) -> T | Rejection:
     """The result of a call to the API, or its rejection.
 
     `only` and `unless` select the problems that the form can show. Any other problem is raised, and leads to

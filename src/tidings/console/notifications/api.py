@@ -36,7 +36,6 @@ from tidings.contracts.scopes import Scope
 from tidings.contracts.users import User
 from tidings.kit.formats.spreadsheets import ROWS_AT_ONCE, take_rows
 from tidings.kit.http.routes import Routes
-from tidings.kit.ids import uuid_of
 
 COLUMNS: Final = (
     "accepted_at",
@@ -168,7 +167,7 @@ async def stop_notification(notification_id: FromPath[UUID], context: SignedIn) 
 
 @routes.post("/{notification_id:uuid}/repeat")
 async def repeat_notification(notification_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
-    """Send a notification again. Two clicks send only one, and so do two colleagues with the form open."""
+    """Send a notification again. The form has a key, so two clicks send only one."""
     form = context.form
     reason = form.text("note").strip()
     secrets = await deleted_secrets(context, await context.tidings.notifications.read(notification_id))
@@ -185,7 +184,6 @@ async def repeat_notification(notification_id: FromPath[UUID], context: SignedIn
             again=bool(form.text("again")),
             variables=variables,
             to_current_address=form.choice("to_current_address"),
-            newest_seen=uuid_of(form.text("newest_seen")),
             key=form.text("key") or None,
         )
     )

@@ -18,7 +18,6 @@ from tidings.console.layout.words import WITH_DESTINATIONS, changed_address, ind
 from tidings.console.notifications import timeline
 from tidings.console.notifications.filters import GROUPS
 from tidings.console.notifications.secrets import DeletedSecrets, deleted_secrets
-from tidings.console.notifications.turned_off import find_switch_change
 from tidings.console.variables.fields import fields_of
 from tidings.contracts.base import RenderedMessage
 from tidings.contracts.channels import SINGLE_KINDS
@@ -123,12 +122,7 @@ async def show_one(
         _fetch_digest_events(context, notification_id),
     )
     recipient = people.get(one.user_id)
-    newer, turned_off = await asyncio.gather(
-        _fetch_latest_repeat(context, explained), find_switch_change(context, one, explained)
-    )
-    newest = str(max(explained.replays, default=one.id))
-    # A refused form keeps what it has seen, so that only a confirmation sends it, and not another click.
-    newest_seen = context.form.text("newest_seen") or newest
+    newer = await _fetch_latest_repeat(context, explained)
     typed, faults = (refused.typed, refused.faults) if refused else ({}, {})
     rendered = content.on(one.channel) if content else None
     attempts = [step for step in one.timeline if step.attempt or step.provider]
@@ -155,9 +149,6 @@ async def show_one(
         remedy=remedy(one, explained, recipient),
         new_address=changed_address(one, recipient),
         newer=newer,
-        newest_seen=newest_seen,
-        is_outdated=newest_seen != newest,
-        turned_off=turned_off,
         others_wait=one.status is Status.CANCELLED and await _others_wait(context, one),
         sender=_find_sender_name(explained),
         scenes=list(timeline.story(explained, one.note)),

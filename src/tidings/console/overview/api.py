@@ -2,7 +2,7 @@
 
 import asyncio
 from datetime import datetime, timedelta
-from typing import Any, Final
+from typing import Final
 from urllib.parse import urlencode
 
 from litestar import Response
@@ -11,8 +11,6 @@ from litestar.params import FromQuery
 
 from tidings.console.layout.delays import waiting_in
 from tidings.console.layout.measures import is_alarming
-from tidings.console.layout.navigation import NAVIGATION
-from tidings.console.layout.pages import redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.words import indented
 from tidings.console.overview.chart import Bar, draw, failed_share
@@ -38,11 +36,8 @@ async def overview(
     findings: NamedDependency[Findings],
     console: NamedDependency[ConsoleSettings],
     period: FromQuery[str] = "day",
-) -> Response[Any]:
+) -> Response[str]:
     """The overview: whether unusually many or few notifications are sent, and what needs attention."""
-    first_page = next((path for path, _, scope in NAVIGATION if context.may(scope)), "/")
-    if first_page != "/":
-        return redirect(first_page)
     choice = CHOICES.get(period, CHOICES["day"])
     span = span_of(choice, context.zone, now())
     statistics = context.tidings.statistics

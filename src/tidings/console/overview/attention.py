@@ -11,7 +11,6 @@ from tidings.console.dead_letters.words import cause_of
 from tidings.console.layout.measures import COMPLAINED
 from tidings.console.layout.words import is_written, listed, plural
 from tidings.console.overview.spans import PERIODS
-from tidings.console.suppressions.runs import SuppressingRun
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.contracts.callbacks import ENDPOINT_SUBJECT, CallbackEndpoint, EndpointState
 from tidings.contracts.channels import MISSING_ADDRESS
@@ -41,8 +40,6 @@ _OF_TEMPLATES: Final = {Reason.RENDER_FAILED, Reason.UNKNOWN_TEMPLATE, Reason.TE
 _TECHNICAL: Final = {Area.SERVICES, Area.DATABASE, Area.BROKER, Area.CACHE, Area.PROVIDERS}
 """The areas whose findings can quote the error of a server or a library."""
 MAX_NAMED: Final = 2
-MIN_LONG_RUN: Final = 20
-"""An old mailing list can cause shorter runs of rejections by chance."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,19 +106,6 @@ def of_providers(states: ProviderStates) -> Iterable[AttentionItem]:
             yield AttentionItem(
                 words, link="/providers", bad=one.is_urgent, provider=one.name, technical=one.detail or ""
             )
-
-
-def of_runs(runs: Iterable[SuppressingRun]) -> Iterable[AttentionItem]:
-    """Runs of rejections whose suppressions remain. They stay listed after the provider has recovered."""
-    for one in runs:
-        yield AttentionItem(
-            f"Addresses are suppressed because {one.provider} rejected {one.run.count:,} emails in a row",
-            link=one.link,
-            detail="If the provider was wrong, remove these suppressions",
-            since=one.run.until,
-            bad=False,
-            technical=one.run.detail,
-        )
 
 
 def of_dead_letters(

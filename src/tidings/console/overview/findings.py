@@ -16,7 +16,6 @@ from tidings.console.layout.navigation import NavigationAlert
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.overview import attention
 from tidings.console.overview.spans import PERIODS, span_of
-from tidings.console.suppressions.runs import find_suppressing_runs
 from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.providers import ProviderStates
 from tidings.contracts.statistics import Backlog
@@ -43,9 +42,7 @@ async def _check_installation(context: RequestContext) -> Iterable[attention.Att
 
 
 async def _check_providers(context: RequestContext) -> Iterable[attention.AttentionItem]:
-    states = await context.tidings.providers.read()
-    runs = await find_suppressing_runs(context, states, min_count=attention.MIN_LONG_RUN)
-    return [*attention.of_providers(states), *attention.of_runs(runs)]
+    return attention.of_providers(await context.tidings.providers.read())
 
 
 async def _dead_letters(context: RequestContext) -> Iterable[attention.AttentionItem]:

@@ -31,7 +31,6 @@ from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 
 MAX_DECODINGS: Final = 5
-KEPT: Final = "kept:"
 LOOPBACK: Final = frozenset({"localhost", "127.0.0.1", "::1"})
 
 Contexts = NamedDependency[RequestContexts]
@@ -58,7 +57,7 @@ async def sign_in(
         # The browser would drop the session's cookie, which is only for TLS.
         fault = f"You cannot sign in at an address without https. Open {console.url} instead."
         return pages.render("sessions/sign_in.html", status=422, next=after, fault=fault)
-    issued = await submit(contexts.api(form.text("key").strip()).sessions.start(), unless=())
+    issued = await submit(contexts.api(form.text("key").strip()).sessions.start())
     if isinstance(issued, Rejection):
         fault = "This key is unknown, was revoked, or has expired."
         if issued.code not in {"unknown_api_key", "invalid_token", "missing_credential"}:
@@ -87,7 +86,7 @@ async def sign_out(request: AnyRequest, contexts: Contexts, console: Console) ->
     secure = is_secure(console)
     if token := session_in(request.cookies, secure=secure):
         contexts.forget(token)
-        await submit(contexts.api(token).sessions.end(), unless=())  # the session may have ended already
+        await submit(contexts.api(token).sessions.end())  # the session may have ended already
     return Redirect("/sign-in", status_code=303, cookies=[session_cookie(None, secure=secure)])
 
 
@@ -113,5 +112,4 @@ def own_path(path: str) -> str:
 
 
 def _list_kept_fields(form: Form) -> list[tuple[str, str]]:
-    """The fields of the form that was lost, without the prefix that tells them from those for signing in."""
-    return [(name.removeprefix(KEPT), value) for name, value in kept_fields(form) if name.startswith(KEPT)]
+    return kept_fields(form, without={"key", "next", "again"})

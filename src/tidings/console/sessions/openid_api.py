@@ -80,7 +80,7 @@ async def finish(
         call = contexts.api("").sessions.start_with_openid(
             tokens.id_token, nonce_secret=begun.nonce_secret, access_token=tokens.access_token
         )
-        issued = await submit(call, unless=())
+        issued = await submit(call)
     except (Unavailable, RemoteUnavailable) as away:
         return _render_sign_in_error(
             pages, begun, f"{_describe_outage(away)}. Try again in a moment.", status=503

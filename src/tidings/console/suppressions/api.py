@@ -102,8 +102,7 @@ async def add(context: SignedIn) -> Response[Any]:
     entry = await submit(context.tidings.suppressions.add(new), only={INVALID_FIELDS})
     if isinstance(entry, Rejection):
         return _render_add_form(context, form, entry.faults(lambda path: FIELDS.get(path, "address")))
-    is_as_typed = (entry.source, entry.expires_at) == (new.source, new.expires_at)
-    return redirect(f"/suppressions/{entry.id}" + ("" if is_as_typed else "?kept=yes"))
+    return redirect(f"/suppressions/{entry.id}")
 
 
 @routes.get("/{entry_id:uuid}")
@@ -214,7 +213,6 @@ async def _render_entry_page(
         entry=entry,
         effect=describe_effect(entry),
         removed=context.query.get("removed"),
-        kept=context.query.get("kept"),
         standing=STANDINGS[entry.reason],
         words_of_exception=words_of_exception,
         words=words,

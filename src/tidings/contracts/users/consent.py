@@ -3,16 +3,16 @@
 from collections.abc import Iterable
 from datetime import datetime
 from enum import StrEnum
-from typing import Final, NamedTuple
+from typing import Final
 from uuid import UUID
 
 from tidings.contracts.base import Outgoing
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
-from tidings.contracts.stored_details import ADDRESS_OPTED_OUT, ON_SUPPRESSION_LIST, TURNED_OFF
+from tidings.contracts.stored_details import ADDRESS_OPTED_OUT, ON_SUPPRESSION_LIST
 from tidings.contracts.users.categories import Category
 from tidings.contracts.users.people import Contact
-from tidings.contracts.users.preferences import Preferences, sender_key
+from tidings.contracts.users.preferences import Preferences
 from tidings.contracts.users.suppressions import AllowedEmails, SuppressionReason, SuppressionTerms
 from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import now
@@ -88,35 +88,28 @@ def find_refusal(
         return None
     if switch := _find_switch_off(contact.preferences, category, channel, sender):
         own = contact.own_preferences
-        if own and _find_switch_off(own, category, channel, sender) != switch:
-            return Obstacle(reason=switch.reason, message=ADDRESS_OPTED_OUT)
-        opt_outs = {one.category for one in contact.opt_outs or () if one.channel is channel}
-        cause = "The user has turned off " if switch.key in opt_outs else TURNED_OFF
-        return Obstacle(reason=switch.reason, message=cause + switch.words)
+        is_own = not own or _find_switch_off(own, category, channel, sender) == switch
+        return switch if is_own else Obstacle(reason=switch.reason, message=ADDRESS_OPTED_OUT)
     if category and contact.has_muted(topic, category, channel):
         return Obstacle(reason=ObstacleReason.TOPIC_MUTED, message="The user has muted the topic")
     return None
 
 
-class _SwitchOff(NamedTuple):
-    """A switch that is off. `key` is the `category` that an opt-out of it has."""
-
-    reason: ObstacleReason
-    key: str | None
-    words: str
-
-
 def _find_switch_off(
     preferences: Preferences, category: Category | None, channel: Channel, sender: str
-) -> _SwitchOff | None:
+) -> Obstacle | None:
     if not getattr(preferences, channel):
-        return _SwitchOff(ObstacleReason.CHANNEL_SWITCHED_OFF, None, channel)
-    if not preferences.allow(sender, channel):
-        words = f"{channel} from the sender {sender}"
-        return _SwitchOff(ObstacleReason.SENDER_SWITCHED_OFF, sender_key(sender), words)
-    if category and not category.wanted(preferences, channel):
-        return _SwitchOff(ObstacleReason.CATEGORY_SWITCHED_OFF, category.id, f"{category.id} by {channel}")
-    return None
+        reason = ObstacleReason.CHANNEL_SWITCHED_OFF
+        message = f"The user has turned off {channel}"
+    elif not preferences.allow(sender, channel):
+        reason = ObstacleReason.SENDER_SWITCHED_OFF
+        message = f"The user has turned off {channel} from the sender {sender}"
+    elif category and not category.wanted(preferences, channel):
+        reason = ObstacleReason.CATEGORY_SWITCHED_OFF
+        message = f"The user has turned off {category.id} by {channel}"
+    else:
+        return None
+    return Obstacle(reason=reason, message=message)
 
 
 def find_suppression(

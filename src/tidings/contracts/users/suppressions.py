@@ -13,7 +13,6 @@ from tidings.contracts.users.destinations import WrittenDestination
 from tidings.contracts.users.fields import EmailAddress, PhoneNumber
 from tidings.contracts.users.preferences import OptOut
 
-PROVIDER_NAME: Final = r"^[\w.-]{1,100}(?!\n)$"
 CAUSES_PATH: Final = "/suppression-causes"
 UNKNOWN_TO_PROVIDER: Final = ", in words that the provider does not recognise"
 """The end of the source of an opt-out that outlasts the provider's own block. Stored entries depend on it."""
@@ -115,20 +114,6 @@ class Suppressions(Outgoing, frozen=True, kw_only=True):
 
     suppressions: list[Suppression]
     next_cursor: str | None = None
-
-
-class BounceRemoval(Incoming, frozen=True, kw_only=True):
-    """The entries that a provider's hard bounces have added from `since` until before `until`."""
-
-    provider: Annotated[str, Meta(pattern=PROVIDER_NAME)]
-    since: Annotated[datetime, Meta(tz=True)]
-    until: Annotated[datetime, Meta(tz=True)]
-
-
-class RemovedBounces(Outgoing, frozen=True, kw_only=True):
-    """The number of entries that were removed."""
-
-    removed: int
 
 
 class SuccessReport(Incoming, WithAddresses, frozen=True, kw_only=True):

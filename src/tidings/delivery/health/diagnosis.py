@@ -56,9 +56,9 @@ async def _check_health(
     if state.problem:
         judge = subject.error if state.is_urgent else subject.warning
         return [judge(f"It {state.problem}: {state.detail}", state.remedy or ""), *clock]
-    # A later response disproves an outage, but not a rejected login: open connections need none.
+    # An accepted message disproves an outage, but not a rejected login: open connections need none.
     if tested.severity is Severity.ERROR and not login.is_rejected:
-        return [subject.ok("It responds again")]
+        return [subject.ok("It accepts messages again")]
     if tested.severity is not Severity.UNKNOWN:  # the result may be minutes old
         tested = replace(tested, detail=f"{tested.detail}. Tested at {format_time(login.tested_at)}")
     return [tested, *clock]
@@ -85,14 +85,12 @@ class CredentialsCheck:
         self._subject = Subject(Area.PROVIDERS, route.provider.name)
         self._found: Sequence[Finding] = ()
         self._expires_at = 0.0
-        self._has_failed = False
         self.tested_at = now()
         self.is_rejected = False
 
     async def examine(self) -> Iterable[Finding]:
         """Return the cached findings, or probe the provider again if they have expired."""
-        is_outdated = self._has_failed and not self._route.calls.was_login_refused  # by "Try now"
-        if is_outdated or monotonic() >= self._expires_at:
+        if monotonic() >= self._expires_at:
             asked_at = now()
             result = await self._route.provider.probe()
             if isinstance(result, Refused):
@@ -100,8 +98,8 @@ class CredentialsCheck:
             else:
                 clock = [compare_clock(self._subject.name, result.clock, asked_at)] if result.clock else []
                 self._found = [self._subject.ok(result.detail), *clock]
-            self._has_failed = self._found[0].severity is Severity.ERROR
-            self._route.calls.add_login(result if self._has_failed and isinstance(result, Refused) else None)
+            is_error = self._found[0].severity is Severity.ERROR
+            self._route.calls.add_login(result if is_error and isinstance(result, Refused) else None)
             self.tested_at = asked_at
             self.is_rejected = isinstance(result, Refused) and result.owner is ErrorOwner.CREDENTIAL
             self._expires_at = monotonic() + (

@@ -52,7 +52,7 @@ class ProviderSetups:
             kind=kind,
             preset=getattr(config, "preset", None),
             checked_at=now(),
-            login=await self.test_login(name),
+            login=await self._test_login(name),
             webhook_url=f"{self.public_url.rstrip('/')}/webhooks/{path}",
             has_webhook=name in self.with_webhook,
             can_reach_webhook=self._can_reach_webhook(config),
@@ -92,7 +92,7 @@ class ProviderSetups:
     def _can_reach_webhook(self, config: ProviderConfig) -> bool:
         return _is_local(config) or is_internet_host(urlsplit(self.public_url).hostname or "")
 
-    async def test_login(self, name: str) -> Finding:
+    async def _test_login(self, name: str) -> Finding:
         """Run the doctor's check without its cached result, because the account may just have been fixed."""
         try:
             async with asyncio.timeout(LOGIN_TIMEOUT):

@@ -8,7 +8,7 @@ import msgspec
 from tidings.client.internal.links import TEST_USER
 from tidings.contracts.base import UnfitText
 from tidings.contracts.channels import CHANNELS
-from tidings.contracts.codes import Priority, Reason
+from tidings.contracts.codes import Reason
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.secrets import without_quoted_values
 from tidings.contracts.templates import MUTE_URL, CompiledTemplate
@@ -23,8 +23,6 @@ from tidings.delivery.preparation.provided_variables import (
     Variables,
     variants_with_defaults,
 )
-from tidings.kit.concurrency.fair_queuing import URGENT, TrafficClass, current_traffic_class
-from tidings.kit.subprocesses.pool import ProcessLost
 from tidings.rendering import RenderError, UnfitResult, pick_locale
 from tidings.rendering.brand import shows_brand
 
@@ -94,17 +92,6 @@ class ContentRenderer[Content, Target]:
         self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, added: AddedVariables
     ) -> Content | Failed | Retry:
         """Render a message's template or inline content. Returns a failure if that is not possible."""
-        # Heavy templates of all priorities wait for the same processes.
-        rank = URGENT + list(Priority).index(message.priority)
-        try:
-            with current_traffic_class.set(TrafficClass(rank)):
-                return await self._render_content(template, message, contact, added)
-        except ProcessLost as error:
-            return Retry(Reason.SERVICE_UNAVAILABLE, str(error))
-
-    async def _render_content(
-        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, added: AddedVariables
-    ) -> Content | Failed | Retry:
         try:
             if message.content is not None and message.content.fill_unsubscribe_url:
                 filled = with_link(message.content, message.channel, added.links["unsubscribe_url"])

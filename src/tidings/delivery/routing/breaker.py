@@ -192,11 +192,6 @@ class Breaker:
         if not self.seconds_until_ready():
             self._start_cooldown(Reason.PROVIDER_UNAVAILABLE, detail, None)
 
-    def end_pause(self) -> None:
-        """Let the next call probe the provider, unless the provider itself has asked for the pause."""
-        if self._cooldown is not None and self.reason is not Reason.PROVIDER_THROTTLED:
-            self._cooldown.until = min(self._cooldown.until, self._clock())
-
     def _record_success(self) -> None:
         """Count a success. A half-open breaker allows one more concurrent call, and finally closes."""
         self._failures_in_a_row = 0

@@ -3,12 +3,12 @@
 from collections import Counter, deque
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta
+from datetime import datetime
 from math import inf, log
 from time import monotonic
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.contracts.providers import ProviderRefusal, RejectionRun
+from tidings.contracts.providers import ProviderRefusal
 from tidings.delivery.outcome import Evidence, ProviderResponse, Refused
 from tidings.kit.ids import now
 from tidings.kit.telemetry.logs import mask_address
@@ -20,8 +20,6 @@ _STEP = 1.1
 DETAIL_CHARS = 500
 MANY_REJECTED = 5
 """If this many calls in a row are rejected, the recipients are probably not the reason."""
-MAX_RUNS = 20
-"""How many runs of rejections are remembered for each provider."""
 DENIAL_SECONDS = 1800.0
 """How long a missing permission or a single failure is reported. A waiting message is retried sooner."""
 UNSTEADY_STREAKS = 3
@@ -53,21 +51,13 @@ class CallCounts:
 
 
 class CallLog:
-    """One worker's recent calls to one provider. `changed` is called if its health may have changed.
-
-    A provider `for_devices` meets many old ones in a row, because users remove apps without telling anyone.
-    """
+    """One worker's recent calls to one provider. `changed` is called if its health may have changed."""
 
     def __init__(
-        self,
-        clock: Callable[[], float] = monotonic,
-        changed: Callable[[], None] = lambda: None,
-        *,
-        for_devices: bool = False,
+        self, clock: Callable[[], float] = monotonic, changed: Callable[[], None] = lambda: None
     ) -> None:
         self._clock = clock
         self._changed = changed
-        self._for_devices = for_devices
         self._slices: deque[_TimeSlice] = deque(maxlen=RECENT_SECONDS // _SLICE_SECONDS)
         self.last_refusal: ProviderRefusal | None = None
         """The last error that counts as a failure."""
@@ -76,17 +66,12 @@ class CallLog:
         """How many calls in a row the provider has rejected. A user's wrong addresses count once."""
         self.last_rejection: Refused | None = None
         """The response to the last of these calls."""
-        self.runs: deque[RejectionRun] = deque(maxlen=MAX_RUNS)
-        """The runs of permanent rejections, oldest first. Only an accepted message ends a run."""
-        self._run: RejectionRun | None = None
         self._rejected_at = -inf
         self._rejected_users: deque[str] = deque(maxlen=MANY_REJECTED)
         self._streak_began_at: float | None = None
         self._accepted_at = -inf
         self._login: Refused | None = None
         self._login_at = -inf
-        self.was_login_refused = False
-        """Whether the last test of the login has failed, even if there has been a response since."""
         self._outage_starts: deque[float] = deque(maxlen=UNSTEADY_STREAKS)
         self._unsteady_since = 0.0
         self._open_calls = 0
@@ -123,7 +108,7 @@ class CallLog:
 
     @property
     def failed_login(self) -> Refused | None:
-        """The error of a recent test of the login, unless a later response has shown something else."""
+        """The error of a recent test of the login, unless the provider has accepted a message since."""
         return self._login if self._clock() < self._login_at + RECENT_SECONDS else None
 
     def streak_seconds(self) -> float:
@@ -166,22 +151,16 @@ class CallLog:
             if self._streak_began_at is not None or at >= self._accepted_at + RECENT_SECONDS:
                 self._login = None
                 self._reset_streak(began_at=None)
-            self._run = None
             self._accepted_at = at
             self.last_accepted_at = response.at
             return
-        if self._login is not None and not _have_same_cause(self._login, response):
-            self._login = None  # the newer cause counts
-            self._changed()
         is_deferral = response.owner is ErrorOwner.THROTTLE and not response.provider_wide
-        is_old_device = self._for_devices and response.dead and self.has_accepted_recently
+        is_gone = response.dead and self.has_accepted_recently  # a list can have many old devices
         is_of_recipient = response.owner is ErrorOwner.RECIPIENT
         is_repeated = is_of_recipient and user_id in self._rejected_users
-        if response.evidence is Evidence.RECIPIENT or is_deferral or is_old_device or is_repeated:
+        if response.evidence is Evidence.RECIPIENT or is_deferral or is_gone or is_repeated:
             return
         self._add_rejection(response, began_at=at - seconds)
-        if response.owner in _PERMANENT and not response.elsewhere:
-            self._extend_run(response, seconds)
         if is_of_recipient:
             self._rejected_users.append(user_id)
         # A rejected recipient only counts once there are so many in a row that they are not the reason.
@@ -195,7 +174,6 @@ class CallLog:
         if error is not None and not self.failed_login and not self.is_failing:
             self._reset_streak(began_at=self._clock())
         self._login = error
-        self.was_login_refused = error is not None
         self._login_at = self._clock()
         if error is None and not self.rejected:
             self._streak_began_at = None
@@ -217,22 +195,6 @@ class CallLog:
         self.last_rejection = refused
         self._rejected_at = self._clock()
         if self.rejected <= MANY_REJECTED:
-            self._changed()
-
-    def _extend_run(self, refused: Refused, seconds: float) -> None:
-        """Count a permanent rejection, whose call took `seconds`."""
-        at = now()
-        earlier = self._run
-        self._run = RejectionRun(
-            since=earlier.since if earlier else at - timedelta(seconds=seconds),
-            until=at,
-            count=earlier.count + 1 if earlier else 1,
-            detail=mask_address(refused.detail)[:DETAIL_CHARS],
-        )
-        if self._run.count == MANY_REJECTED:
-            self.runs.append(self._run)
-        elif self._run.count > MANY_REJECTED:
-            self.runs[-1] = self._run
             self._changed()
 
     def _reset_streak(self, began_at: float | None) -> None:

@@ -28,7 +28,7 @@ from tidings.kit.jobs import Wakeup
 
 SHORTEST_HOLD = 1.0
 LONGEST_CREDENTIAL_HOLD = 60.0
-"""A restart or an operator can end a pause, but cannot bring parked messages back sooner."""
+"""A restart with the right password ends a pause, but cannot bring parked messages back sooner."""
 DETAIL_CHARS = 300
 AT_RATE_LIMIT = "it already gets as many messages as its rate limit allows"
 
@@ -243,8 +243,7 @@ class Routes[Content, Target]:
         queue = ThrottleQueue(scope.breaker)
         lanes = _lanes_of(name, file)
         budget = Budget(redis, channel, name, file.configs[name], lanes, pace_batch=queue.pace_batch)
-        calls = CallLog(changed=self.wakeup.wake, for_devices=channel is Channel.PUSH)
-        return Route(provider, scope, budget, calls, queue)
+        return Route(provider, scope, budget, CallLog(changed=self.wakeup.wake), queue)
 
     def capacity(self, priority: Priority) -> float:
         """How many messages of a priority may be in progress at the same time, over all providers."""
@@ -256,7 +255,7 @@ class Routes[Content, Target]:
         soonest = min(routes, key=Route.seconds_until_ready)
         detail = ", ".join(route.explain() for route in routes)
         seconds = max(SHORTEST_HOLD, soonest.seconds_until_ready())
-        if any(Reason.CREDENTIAL_REFUSED in {route.reason, route.breaker.reason} for route in routes):
+        if any(route.breaker.reason is Reason.CREDENTIAL_REFUSED for route in routes):
             seconds = min(seconds, LONGEST_CREDENTIAL_HOLD)
         return Held(soonest.reason, f"No provider may be tried: {detail}", seconds)
 

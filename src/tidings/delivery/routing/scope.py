@@ -99,13 +99,6 @@ class RejectionScope:
         """Seconds until `bulk` messages may try the provider again; 0 if they may now."""
         return max(0.0, self._bulk_held_until - self._clock()) if self.alert else 0.0
 
-    def end_pauses(self) -> None:
-        """End the pauses that follow failures. If the next message fails too, they start again."""
-        self.breaker.end_pause()
-        self.senders.end_pauses()
-        self._bulk_held_until = 0.0
-        self._changed()
-
     def begin_call(self, user_id: str, sender: str) -> ScopedCall:
         """Note that a message goes to the provider. `end_call` must follow."""
         of_sender = self._streak_of_sender(sender)

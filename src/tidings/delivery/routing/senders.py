@@ -91,11 +91,6 @@ class RejectedSenders:
             found.until = self._clock()
             self._changed()
 
-    def end_pauses(self) -> None:
-        """Let the next message of each paused sender test the provider."""
-        for found in self._by_sender.values():
-            found.until = min(found.until, self._clock())
-
     def record_response(self, sender: str, response: ProviderResponse) -> None:
         """Count a rejection of this sender, or end its pause if the provider accepted its message."""
         if isinstance(response, ProviderAccepted):

@@ -15,20 +15,9 @@ def requiring_service(service: str, *, to: str, retry_after: int = 2) -> Iterato
     """Raise `Unavailable` if a call to the service fails in the block. `to` says what the call is for."""
     try:
         yield
-    except (RemoteUnavailable, RemoteProblem) as error:
-        raise outage_error(service, error, to=to, retry_after=retry_after) from error
-
-
-def outage_error(
-    service: str, error: RemoteUnavailable | RemoteProblem, *, to: str, retry_after: int = 2
-) -> Unavailable:
-    """The error for a failed call. If the service only lacks its database, the error names the database."""
-    if isinstance(error, Backlogged):
+    except Backlogged as error:
         message = f"Cannot {to}, because too many of your requests are waiting. Send fewer at a time"
-        return Overloaded(message, code="busy", retry_after=retry_after)
-    if isinstance(error, RemoteUnavailable) and error.cause and error.cause.code == "database_unavailable":
-        return Unavailable(
-            f"Cannot {to}. {error.cause.detail}", code=error.cause.code, retry_after=retry_after
-        )
-    message = f"Cannot {to}, because the {_NOUNS[service]} service is not responding: {error}"
-    return Unavailable(message, code=f"{service}_unavailable", retry_after=retry_after)
+        raise Overloaded(message, code="busy", retry_after=retry_after) from error
+    except (RemoteUnavailable, RemoteProblem) as error:
+        message = f"Cannot {to}, because the {_NOUNS[service]} service is not responding: {error}"
+        raise Unavailable(message, code=f"{service}_unavailable", retry_after=retry_after) from error

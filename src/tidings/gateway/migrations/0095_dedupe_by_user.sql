@@ -1,10 +1,8 @@
 -- Each user holds a `dedupe_key` in a row of their own, with its own expiry.
--- Beside a publication, rows can only change while the table has a replica identity.
 alter table dedupe_keys
     drop constraint dedupe_keys_pkey,
     drop column request_key,
-    add column user_id text,
-    replica identity full;
+    add column user_id text;
 update dedupe_keys k set user_id = (select n.user_id from notifications n where n.id = k.notification_id limit 1)
 where k.expires_at > now();
 insert into dedupe_keys (owner, key, user_id, notification_id, expires_at)
@@ -13,7 +11,7 @@ from dedupe_keys k join dedupe_recipients r on r.first_id = k.notification_id
 where r.expires_at > now() and r.user_id is distinct from k.user_id;
 -- These keys have expired, or their notification was deleted with the name of its user.
 delete from dedupe_keys where user_id is null;
-alter table dedupe_keys add primary key (owner, key, user_id), replica identity default;
+alter table dedupe_keys add primary key (owner, key, user_id);
 
 drop function receipts_of;
 drop table dedupe_recipients, dedupe_warnings;

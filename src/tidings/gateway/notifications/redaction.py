@@ -195,14 +195,19 @@ set detail = null,
 where notification_id = any($1::uuid[]) and notification_id between $2 and $3
     and (detail is not null or trace is not null or $4 and provider_ref is not null)
 """
-# A trigger deletes each file with its last use. A file from before 2.0 may have no recorded use.
+# A file of several notifications stays as long as one of them needs it.
 _ATTACHMENTS = """
 with given_up as (
-    delete from attachment_uses where notification_id = any($1::uuid[])
+    delete from attachment_uses where notification_id = any($1::uuid[]) returning attachment_id
 )
 delete from attachments a
-where notification_id = any($1::uuid[])
-    and not exists (select from attachment_uses u where u.attachment_id = a.id)
+where id = any(array(
+        select id from attachments where notification_id = any($1::uuid[])
+        union select attachment_id from given_up
+    ))
+    and not exists (
+        select from attachment_uses u where u.attachment_id = a.id and u.notification_id <> all($1::uuid[])
+    )
 """
 _LETTERS_OF = """
 select id, body from dead_letters where notification_id = any($1::uuid[]) order by id for update

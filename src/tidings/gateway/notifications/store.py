@@ -239,11 +239,7 @@ class NotificationStore:
         await self._insert_requests(connection, created)
         kept |= await _mark_cancelled_duplicates(connection, kept)
         if replacing:
-            replacements, results = await self._replace_and_insert(connection, replacing, earlier)
-            created += replacements
-            kept |= results
-        emails = [row.message for one in created if one.has_attachments for row in one.rows]
-        await use_files(connection, emails, [file for one in created for file in one.files])
+            kept |= await self._replace_and_insert(connection, replacing, earlier)
         if kept:
             await connection.execute(_KEEP_RESPONSES, *_response_columns(kept))
         if duplicates:
@@ -255,8 +251,8 @@ class NotificationStore:
         connection: Connection,
         ordered: Sequence[ResolvedRequest],
         earlier: Mapping[tuple[str, str], StoredResult],
-    ) -> tuple[list[ResolvedRequest], dict[tuple[str, str], StoredResult]]:
-        """Insert requests with a `replace_key`, and cancel what they replace; returns them and their results.
+    ) -> dict[tuple[str, str], StoredResult]:
+        """Insert requests with a `replace_key`, and cancel what they replace; returns their results.
 
         `earlier` has the receipts of used idempotency keys. Such a request only has a result here if it
         counts as new, and it then takes its key over.
@@ -278,15 +274,16 @@ class NotificationStore:
         await self._insert_requests(connection, created)
         new_ids = {row.message.notification_id for one in created for row in one.rows}
         cancelled = await self._replacer.store(connection, plan, new_ids)
-        results = {(one.owner, one.key): receipt_of(one, decision, cancelled) for one, decision in decided}
-        return created, results
+        return {(one.owner, one.key): receipt_of(one, decision, cancelled) for one, decision in decided}
 
     async def _insert_requests(self, connection: Connection, created: Sequence[ResolvedRequest]) -> None:
-        """Insert the notifications of new requests."""
+        """Insert the notifications and attachments of new requests."""
         rows = [row for one in created for row in one.rows]
         step = min(ROWS_AT_ONCE, BYTES_AT_ONCE // max((len(row.body) for row in rows), default=1) + 1)
         for chunk in in_chunks(rows, step):
             await add_notifications(connection, chunk)
+        emails = [row.message for one in created if one.has_attachments for row in one.rows]
+        await use_files(connection, emails, [file for one in created for file in one.files])
         # The row of a fan-out for no one is ended afterwards, because triggers count outcomes and delete
         # secret values when a state changes.
         endings = [

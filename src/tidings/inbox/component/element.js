@@ -270,8 +270,7 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
   #show(state) {
     this.#report(state.error);
     const focused = this.shadowRoot.activeElement;
-    const isMore = focused === this.#parts.more;
-    const place = isMore ? this.#parts.list.children.length : this.#rows.placeOf(focused);
+    const place = this.#rows.placeOf(focused);
     if (state.counts.revision < 0 && this.#counts?.revision >= 0) this.#forgetPreferences();
     if (this.#opened && !this.#mutes && state.hasPreferences && state.items?.some((item) => item.topic)) {
       this.#ownMutes().load().catch(() => {}); // muting tries again, and shows the error
@@ -280,10 +279,7 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     this.#showFrame(state);
     this.#rows.show(state.items ?? []);
     if (this.#opened) this.#rows.forEach((row) => row.measure());
-    if (focused && !focused.checkVisibility()) {
-      const next = isMore ? this.#rows.linkAt(place) : this.#rows.buttonNear(place, focused.name);
-      (next ?? this.#parts.panel).focus();
-    }
+    if (focused && !focused.checkVisibility()) (this.#rows.buttonNear(place, focused.name) ?? this.#parts.panel).focus();
     this.#announce(state.counts);
   }
 

@@ -1,6 +1,7 @@
 // The popover that contains the list.
 
 import { icon, make } from "./dom.js";
+import { NARROW } from "./style.js";
 
 /** The room that the list needs below the bell. With less, it opens above, if there is more. */
 const ENOUGH_PX = 400;
@@ -25,9 +26,9 @@ export function makePanel({ texts: { close }, locale, isRtl }, header, ...conten
   return panel;
 }
 
-/** Tab stays in the list, which may cover the controls that follow it. */
+/** If the list covers the page, Tab stays in the list. */
 function keepFocus(panel, event) {
-  if (event.key !== "Tab") return;
+  if (event.key !== "Tab" || !matchMedia(NARROW).matches) return;
   const stops = [...panel.querySelectorAll("a, :is(button, input, select):enabled")]
     .filter((one) => one.checkVisibility());
   const [from, to] = event.shiftKey ? [[panel, stops[0]], stops.at(-1)] : [[stops.at(-1)], stops[0]];

@@ -22,7 +22,6 @@ export class Rows {
     this.#sizes = new ResizeObserver(() => requestAnimationFrame(() => this.forEach((row) => row.measure())));
     this.#sizes.observe(list);
     list.addEventListener("keydown", (event) => this.#move(event));
-    list.addEventListener("keydown", ignoreHeldEnter);
     list.addEventListener("click", ignoreRepeated, { capture: true });
     document.addEventListener("visibilitychange", () => this.#watchAgain(), { signal: this.#ended.signal });
   }
@@ -65,10 +64,6 @@ export class Rows {
     return children[Math.min(place, children.length - 1)]?.querySelector(`[name="${name}"]:not([hidden])`);
   }
 
-  linkAt(place) {
-    return this.#list.children[place]?.querySelector('[part~="link"]');
-  }
-
   #add(item) {
     const row = this.#rowOf(item);
     this.#rows.set(item.id, row);
@@ -95,7 +90,7 @@ export class Rows {
     const index = { ArrowDown: current + 1, ArrowUp: current - 1, Home: 0, End: rows.length - 1 }[event.key];
     if (index === undefined || !rows[index]) return;
     event.preventDefault();
-    this.linkAt(index).focus();
+    rows[index].querySelector('[part~="link"]').focus();
   }
 }
 
@@ -104,9 +99,4 @@ function ignoreRepeated(event) {
   if (event.detail < 2) return;
   event.preventDefault();
   event.stopPropagation();
-}
-
-/** A key that is held would press the button of each row that gets the focus next. */
-function ignoreHeldEnter(event) {
-  if (event.repeat && event.key === "Enter") event.preventDefault();
 }

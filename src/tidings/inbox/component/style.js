@@ -1,7 +1,7 @@
 // The look of the bell and its list.
 
 /** On screens that are so narrow, the list covers the page. */
-const NARROW = "(max-width: 480px)";
+export const NARROW = "(max-width: 480px)";
 
 const STYLE = `
 :host {

@@ -8,11 +8,11 @@ import asyncio
 from contextlib import AbstractAsyncContextManager, nullcontext
 from typing import Final, NamedTuple
 
-from tidings.kit.concurrency.memory_shares import MAX_LARGE_BODIES_BYTES
 from tidings.kit.concurrency.sharing import shared
 from tidings.kit.errors import Unavailable
 
 MIB: Final = 1024 * 1024
+MAX_BYTES: Final = 192 * MIB
 MAX_LASTING_BYTES: Final = 72 * MIB
 """Enough for the largest import. It leaves room for the largest email over SMTP."""
 LARGE_BYTES: Final = 256 * 1024
@@ -41,7 +41,7 @@ class Demand(NamedTuple):
 
 
 class Turns:
-    """Shares `MAX_LARGE_BODIES_BYTES` among holders whose memory grows, such as bodies that are arriving.
+    """Shares `MAX_BYTES` among holders whose memory grows, such as bodies that are arriving.
 
     A holder only grows while its whole demand fits beside all others. So the last one that grew can always
     finish, and a slow one holds only a share for what it has received.
@@ -82,7 +82,7 @@ class Turns:
 
     def _has_room(self, holder: object, demand: Demand) -> bool:
         others = sum(self._sizes.values()) - self._sizes.get(holder, 0)
-        if others and others + demand.peak > MAX_LARGE_BODIES_BYTES:
+        if others and others + demand.peak > MAX_BYTES:
             return False
         return not demand.lasting or self._has_lasting_room(holder, demand.own)
 
@@ -90,14 +90,13 @@ class Turns:
         """Whether the sends and emails that are arriving could finish while `holder` keeps so many bytes."""
         others = [(self._sizes[one], demand) for one, demand in self._demands.items() if one is not holder]
         lasting = size + sum(held for held, demand in others if demand.lasting)
-        beside_lasting = MAX_LARGE_BODIES_BYTES - MAX_LASTING_BYTES
         arriving = [
             (held, demand.peak - held)
             for held, demand in others
-            if held < demand.own and not demand.lasting and demand.peak <= beside_lasting
+            if held < demand.own and not demand.lasting and demand.peak <= MAX_BYTES - MAX_LASTING_BYTES
         ]
         needed = sum(held for held, _ in arriving) + max((rest for _, rest in arriving), default=0)
-        return lasting <= min(MAX_LASTING_BYTES, MAX_LARGE_BODIES_BYTES - needed)
+        return lasting <= min(MAX_LASTING_BYTES, MAX_BYTES - needed)
 
 
 def estimate_reading(size: int) -> int:

@@ -6,7 +6,7 @@ Anyone can post a webhook, and its signature can only be checked after its whole
 from statistics import fmean
 from typing import Protocol
 
-from tidings.kit.concurrency.memory_shares import MAX_ANONYMOUS_BYTES
+MAX_ANONYMOUS_BYTES = 16 * 1024 * 1024
 
 
 class Body(Protocol):

@@ -6,7 +6,6 @@ the connection.
 """
 
 import asyncio
-import sys
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -49,8 +48,6 @@ class FastPathRequest:
         self.scope = cast("HTTPScope", cycle.scope)
         self.log_ids: dict[str, Any] = {}
         """Added to the log lines about this request."""
-        self.on_close: Callable[[], None] = lambda: None
-        """Called once, when the request gets its response or is left to the application."""
         self._connection = connection
         self._cycle = cycle
         self._app = app
@@ -75,19 +72,15 @@ class FastPathRequest:
         """Send a response; returns the seconds since the request, or None if there was a response already."""
         if not self._is_open:
             return None
-        self._close()
+        self._is_open = False
         self._connection.write_response(self._cycle, response, self.log_ids["correlation_id"])
         return perf_counter() - self._started
 
     def leave_to_application(self) -> None:
         """Pass the request from the fast path to the web framework, unless it has been handled already."""
         if self._is_open:
-            self._close()
+            self._is_open = False
             self._connection.start_application(self._cycle, self._app)
-
-    def _close(self) -> None:
-        self._is_open = False
-        self.on_close()
 
     async def wait_for_body(self) -> None:
         """Wait until the body has arrived, the client disconnects or the time is over."""
@@ -135,8 +128,7 @@ class FastPathBatcher:
     def __init__(self, fast_path: FastPath) -> None:
         self.accepts = fast_path.accepts
         self._fast_path = fast_path
-        # All callers share this queue, so no request may have to wait in it for a later batch.
-        self._batcher: Batcher[FastPathRequest, None] = Batcher(self._dispatch_batch, max_size=sys.maxsize)
+        self._batcher: Batcher[FastPathRequest, None] = Batcher(self._dispatch_batch)
         self._waiting = TaskSet()
 
     def add(self, request: FastPathRequest) -> None:

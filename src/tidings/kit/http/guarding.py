@@ -16,7 +16,6 @@ from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.marks import RedisMarks
 from tidings.kit.redis.servers import UNREACHABLE
 from tidings.kit.settings import HttpSettings
-from tidings.kit.tls import https_context
 
 CHECK_SECONDS: Final = 5.0
 """How soon an emptied Redis is marked again."""
@@ -81,9 +80,7 @@ async def _ask_for_id(guard: InstallationGuard, url: str) -> bool:
     try:
         async with (
             aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(ASK_TIMEOUT)) as session,
-            session.get(
-                f"{url.rstrip('/')}/health/live", raise_for_status=True, ssl=https_context()
-            ) as response,
+            session.get(f"{url.rstrip('/')}/health/live", raise_for_status=True) as response,
         ):
             guard.installation_id = response.headers.get(ID_HEADER)
     except aiohttp.ClientError, TimeoutError:

@@ -3,8 +3,8 @@
 Uvicorn waits for the rest of a request without a limit. A head is small, so it has a fixed time. A body has
 the same time, plus more for each byte that has arrived. So the limit is a rate, not a size.
 
-The number of concurrent requests has no cap here, because it would reject all callers for the load of one.
-The gateway limits each caller separately (`gateway/sending/accept/shedding.py`).
+The number of concurrent requests has no cap, because a cap would reject requests that can be served within
+seconds.
 """
 
 import gc

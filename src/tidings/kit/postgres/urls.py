@@ -24,7 +24,6 @@ from tidings.kit.formats.logins import find_login_fault
 from tidings.kit.postgres.connection import Connection
 from tidings.kit.postgres.connection_limit import LIMITS, ShrinkingPool
 from tidings.kit.postgres.hosts import connect_to_any, split_hosts
-from tidings.kit.tls import create_client_context
 
 CONNECT_SECONDS: Final = 30.0
 CONNECT_ERRORS: Final = (
@@ -276,7 +275,9 @@ def _system_tls_context(parameters: dict[str, str]) -> ssl.SSLContext | None:
 @cache
 def _load_system_authorities(_paths: ssl.DefaultVerifyPaths, _certificate: str | None) -> ssl.SSLContext:
     """One TLS context for each client certificate. Loading the authorities blocks for up to 30 ms."""
-    return create_client_context(protocol="postgresql")
+    context = ssl.create_default_context()
+    context.set_alpn_protocols(["postgresql"])
+    return context
 
 
 def default_ca_path() -> str:

@@ -35,7 +35,6 @@ from tidings.kit.redis.servers import (
 )
 from tidings.kit.redis.urls import find_url_fault
 from tidings.kit.settings import SettingsError, name_variable
-from tidings.kit.tls import SKIPPED_CHECKS
 
 CACHE_ERRORS = Counter(
     "tidings_cache_errors_total",
@@ -129,9 +128,6 @@ async def open_redis(url: str, *, seconds: float = 0.5, deleting: str | None = N
     """
     kind, servers, name, options = _parse_cache_url(url)
     sentinel_login = {part: options.pop(f"sentinel_{part}", None) for part in ("username", "password")}
-    has_tls = options.get("connection_class") is SSLConnection
-    if has_tls and "ssl_include_verify_flags" not in options:  # a URL can ask for further checks
-        options.setdefault("ssl_exclude_verify_flags", [SKIPPED_CHECKS])
     options = {
         "max_connections": 50,
         "timeout": seconds,
@@ -154,6 +150,7 @@ async def open_redis(url: str, *, seconds: float = 0.5, deleting: str | None = N
         if kind == "sentinel":
             follow = partial(_follow_primary, url, name, servers, partial(pool, db=0, **sentinel_login))
             options["primary"] = await stack.enter_async_context(shared(("sentinel", url, seconds), follow))
+            has_tls = options.get("connection_class") is SSLConnection
             options["connection_class"] = PrimaryTlsConnection if has_tls else PrimaryConnection
         # A call waits for its guard while it holds a connection, so the guards need connections of their own.
         key = ("redis", url, seconds, deleting, guard is None)

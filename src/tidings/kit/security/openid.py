@@ -6,7 +6,6 @@ OpenID Connect Discovery 1.0, https://openid.net/specs/openid-connect-discovery-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from hashlib import sha256
-from http import HTTPStatus
 from time import monotonic
 from typing import Annotated, Any, Final
 
@@ -26,9 +25,7 @@ RSA_ALGORITHMS: Final = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"]
 ADDRESS: Final = r"^(https://[^/]|http://(localhost|127\.0\.0\.1|\[::1\])[:/])"
 """Only a provider on this machine may do without TLS: an attacker who can respond for it can sign in as any
 person."""
-_REJECTIONS: Final = {HTTPStatus.BAD_REQUEST, HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN}
-_REJECTS: Final = "rejects the request of Tidings, so check the client's settings there"
-_UNTRUSTED: Final = "has a certificate that Tidings does not trust, so check its host name and SSL_CERT_FILE"
+
 
 log = structlog.get_logger(__name__)
 
@@ -162,13 +159,10 @@ class OpenIdProvider:
             ) as response:
                 body = await response.read()
             if not response.ok:
-                why = body[:1_000].decode(errors="replace") or response.headers.get("WWW-Authenticate", "")
-                if response.status in _REJECTIONS:
-                    raise _report_unavailable(f"{url} answers {response.status}", why, fault=_REJECTS)
-                raise _report_unavailable(f"{url} answers {response.status}", why)
+                raise _report_unavailable(
+                    f"{url} answers {response.status}", body[:1_000].decode(errors="replace")
+                )
             return msgspec.json.decode(body, type=kind)
-        except aiohttp.ClientConnectorCertificateError as error:
-            raise _report_unavailable(url, repr(error), fault=_UNTRUSTED) from error
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise _report_unavailable(f"{url} does not answer", repr(error)) from error
         except msgspec.DecodeError as error:
@@ -200,6 +194,6 @@ def _parse_public_key(data: Mapping[str, Any]) -> VerificationKeyOfProvider | No
     return VerificationKeyOfProvider(key.key, algorithms) if algorithms else None
 
 
-def _report_unavailable(what: str, why: str, *, fault: str = "is not responding") -> Unavailable:
+def _report_unavailable(what: str, why: str) -> Unavailable:
     log.warning("openid_unavailable", what=what, why=why)
-    return Unavailable(f"The OpenID provider {fault}: {what}", code="openid_unavailable")
+    return Unavailable(f"The OpenID provider is not responding: {what}", code="openid_unavailable")

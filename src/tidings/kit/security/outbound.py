@@ -21,7 +21,6 @@ from yarl import URL
 
 from tidings.kit.security.public_addresses import is_public
 from tidings.kit.telemetry.tracing.calls import client_trace_configs
-from tidings.kit.tls import https_context
 
 _CHUNK_BYTES: Final = 64 * 1024
 _MAX_URL_CHARS: Final = 8_000
@@ -131,7 +130,6 @@ async def open_outbound(
     """
     connector = aiohttp.TCPConnector(
         limit=connections,
-        ssl=https_context(),
         # Do not cache names, because a cached address would only be checked once. Connections are kept open,
         # so few names are looked up twice.
         use_dns_cache=False,
@@ -260,7 +258,7 @@ def _host_and_port(url: URL) -> str:
 def _describe_failure(error: Exception) -> str:
     """The kind of failure. The operating system's own message could reveal the addresses behind a name."""
     if isinstance(error, aiohttp.ClientConnectorCertificateError):
-        return "its certificate has expired, is for another host, or is from a CA that SSL_CERT_FILE lacks"
+        return "its certificate is not valid"
     if isinstance(error, aiohttp.ClientConnectorDNSError | UnicodeError):
         return "its name is not known"
     if isinstance(error, aiohttp.ClientConnectorError | ConnectionError):

@@ -2,7 +2,6 @@
 
 import signal
 import struct
-from collections.abc import Sequence
 from enum import StrEnum
 
 import msgspec
@@ -28,10 +27,14 @@ class LimitExceeded(Exception):
 
 
 class ProcessLimits(msgspec.Struct, frozen=True, kw_only=True):
-    """Limits for each call: seconds of CPU time, and bytes of memory in addition to those at the start."""
+    """Limits for each call: seconds of CPU time, and bytes of memory in addition to those at the start.
+
+    If the container's memory is full, the kernel ends an `expendable` call before any other process.
+    """
 
     seconds: float
     memory: int
+    expendable: bool = False
 
     def explain(self, cause: Cause) -> str:
         """Why a call was stopped, with the limit that it exceeded."""
@@ -42,13 +45,6 @@ class ProcessLimits(msgspec.Struct, frozen=True, kw_only=True):
                 return f"{cause} (the limit is {self.memory // 1024**2} MiB)"
             case Cause.DEPTH:
                 return cause
-
-
-class ForkRequest(msgspec.Struct, frozen=True):
-    """Asks the fork server for a process with these `limits`, which has imported the modules in `preload`."""
-
-    limits: ProcessLimits
-    preload: Sequence[str]
 
 
 def cause_of(number: int) -> Cause:

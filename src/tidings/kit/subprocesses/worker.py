@@ -1,7 +1,6 @@
-"""The program of the fork server.
+"""The program of a process in the pool.
 
-For each connection, it forks a supervisor. That forks a process for the calls, and a new one if a call kills
-it.
+It forks a process for the calls, and a new one if a call kills it.
 """
 
 import mmap
@@ -9,20 +8,19 @@ import os
 import pickle
 import resource
 import signal
-import socket
 import sys
 import traceback
 from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
-from typing import NamedTuple, NoReturn
+from typing import BinaryIO, NoReturn
 
 import msgspec
 
 from tidings.kit.heap import keep_large_blocks_apart
 from tidings.kit.imports import importing_at_start
 from tidings.kit.subprocesses.errors import pickled_failure
-from tidings.kit.subprocesses.limits import HEAD, Cause, ForkRequest, LimitExceeded, ProcessLimits, cause_of
+from tidings.kit.subprocesses.limits import HEAD, Cause, LimitExceeded, ProcessLimits, cause_of
 
 RECYCLE_EXIT_CODE = 3
 """The exit code of a process that uses too much memory. A new one replaces it."""
@@ -30,82 +28,36 @@ RECYCLE_EXIT_CODE = 3
 STACK = 4 * 1024 * 1024
 """Half the usual size of a stack. So a call that succeeds here also succeeds in a normal process."""
 
-STDIN = 0
 STDERR = 2
-MAX_FORK_REQUEST_BYTES = 64 * 1024
-MAX_KEPT_BYTES = 16 * 1024 * 1024
-"""A process that has grown by more after a call is replaced."""
+GROWTH_KIB = 64 * 1024
 IDLE_FACTOR = 20
 """A call may take this many times its CPU time, because others also use the processors."""
 
 
-class _Memory(NamedTuple):
-    """The bytes of a process. The kernel cannot reclaim the `anonymous` ones."""
-
-    virtual: int
-    anonymous: int
-
-
 def main() -> None:
-    """Fork for each request on standard input, until that ends or the server is idle."""
+    """Process calls from standard input until it ends."""
+    encoded_limits, *modules = sys.argv[1:]
+    limits = msgspec.json.decode(encoded_limits, type=ProcessLimits)
     _close_inherited_files()
+    responses = os.fdopen(os.dup(1), "wb")
     os.dup2(STDERR, 1)  # for the output of libraries
-    with suppress(OSError):  # If the container's memory is full, the kernel ends these processes first.
-        Path("/proc/self/oom_score_adj").write_text("1000", encoding="ascii")
-    keep_large_blocks_apart()
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # the kernel then reaps the supervisors
-    requests = socket.socket(fileno=STDIN)
-    requests.settimeout(float(sys.argv[1]))
-    while received := _receive_fork_request(requests):
-        request, connection = received
-        with importing_at_start():
-            for name in request.preload:
-                import_module(name)
-        if os.fork() == 0:
-            requests.close()
-            _supervise_calls(request.limits, connection)
-        connection.close()
-
-
-def _receive_fork_request(requests: socket.socket) -> tuple[ForkRequest, socket.socket] | None:
-    """The next request, with the connection for its process. None means that the server must end."""
-    while True:
-        try:
-            encoded, files, _, _ = socket.recv_fds(requests, MAX_FORK_REQUEST_BYTES, maxfds=1)
-        except TimeoutError:
-            if _has_children():
-                continue
-            return None
-        if not encoded:
-            return None
-        return msgspec.json.decode(encoded, type=ForkRequest), socket.socket(fileno=files[0])
-
-
-def _has_children() -> bool:
-    try:
-        os.waitpid(-1, os.WNOHANG)
-    except ChildProcessError:
-        return False
-    return True
-
-
-def _supervise_calls(limits: ProcessLimits, connection: socket.socket) -> NoReturn:
-    """Respond for calls that have killed their process. After any other end, the connection is closed."""
     os.nice(5)  # delivering messages has priority
-    signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+    keep_large_blocks_apart()
+    with importing_at_start():
+        for name in modules:
+            import_module(name)
     is_in_call = mmap.mmap(-1, 1)  # one byte that the forks share with this process
     while True:
         is_in_call[0] = False
         forked = os.fork()
         if forked == 0:
-            _serve_calls(limits, connection, is_in_call)
+            _serve_calls(limits, responses, is_in_call)
         _, status = os.waitpid(forked, 0)
-        # No limit sends SIGKILL, so that call may be innocent. Outside a call, a response would go to the
-        # next caller, and each later one to the wrong caller too.
-        if os.WIFSIGNALED(status) and os.WTERMSIG(status) != signal.SIGKILL and is_in_call[0]:
-            _write_response(connection, pickled_failure(LimitExceeded(cause_of(os.WTERMSIG(status)))))
+        # Outside a call, a response would go to the next caller, and each later one to the wrong caller too.
+        if os.WIFSIGNALED(status) and is_in_call[0]:
+            _write_response(responses, pickled_failure(LimitExceeded(cause_of(os.WTERMSIG(status)))))
         elif os.waitstatus_to_exitcode(status) != RECYCLE_EXIT_CODE:
-            os._exit(0)
+            return
 
 
 def _close_inherited_files() -> None:
@@ -116,17 +68,19 @@ def _close_inherited_files() -> None:
                 os.close(number)
 
 
-def _serve_calls(limits: ProcessLimits, connection: socket.socket, is_in_call: mmap.mmap) -> NoReturn:
+def _serve_calls(limits: ProcessLimits, responses: BinaryIO, is_in_call: mmap.mmap) -> NoReturn:
+    if limits.expendable:
+        with suppress(OSError):
+            Path("/proc/self/oom_score_adj").write_text("1000", encoding="ascii")
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     os.dup2(os.open(os.devnull, os.O_WRONLY), STDERR)  # the response already says how a call ended
     _, longest = resource.getrlimit(resource.RLIMIT_STACK)
     resource.setrlimit(resource.RLIMIT_STACK, (STACK, longest))
-    at_start = _read_memory()
-    max_bytes = at_start.virtual + limits.memory
+    max_bytes = _virtual_memory_bytes() + limits.memory
     resource.setrlimit(resource.RLIMIT_AS, (max_bytes, max_bytes))
-    requests = connection.makefile("rb")
-    while head := requests.read(HEAD.size):
-        request = requests.read(*HEAD.unpack(head))
+    enough = _peak_memory_kib() + GROWTH_KIB
+    while head := sys.stdin.buffer.read(HEAD.size):
+        request = sys.stdin.buffer.read(*HEAD.unpack(head))
         is_in_call[0] = True
         signal.setitimer(signal.ITIMER_PROF, limits.seconds)
         signal.setitimer(signal.ITIMER_REAL, limits.seconds * IDLE_FACTOR)
@@ -134,9 +88,8 @@ def _serve_calls(limits: ProcessLimits, connection: socket.socket, is_in_call: m
         signal.setitimer(signal.ITIMER_PROF, 0)
         signal.setitimer(signal.ITIMER_REAL, 0)
         is_in_call[0] = False
-        _write_response(connection, response)
-        del request, response
-        if _read_memory().anonymous > at_start.anonymous + MAX_KEPT_BYTES:
+        _write_response(responses, response)
+        if _peak_memory_kib() > enough:
             os._exit(RECYCLE_EXIT_CODE)
     os._exit(0)
 
@@ -154,16 +107,20 @@ def _run_pickled_call(request: bytes) -> bytes:
         return pickled_failure(error)
 
 
-def _write_response(connection: socket.socket, response: bytes) -> None:
-    with suppress(ConnectionError):  # the pool was closed, which the next read shows
-        connection.sendall(HEAD.pack(len(response)))
-        connection.sendall(response)
+def _write_response(responses: BinaryIO, response: bytes) -> None:
+    responses.write(HEAD.pack(len(response)))
+    responses.write(response)
+    responses.flush()
 
 
-def _read_memory() -> _Memory:
+def _virtual_memory_bytes() -> int:
     with open("/proc/self/statm", encoding="ascii") as sizes:  # noqa: PTH123 - as fast as it gets
-        virtual, resident, of_files, *_ = (int(pages) * mmap.PAGESIZE for pages in sizes.read().split())
-    return _Memory(virtual, anonymous=resident - of_files)
+        return int(sizes.read().split()[0]) * resource.getpagesize()
+
+
+def _peak_memory_kib() -> int:
+    """The highest memory use so far, in KiB."""
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
 
 
 if __name__ == "__main__":

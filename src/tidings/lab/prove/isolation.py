@@ -13,7 +13,6 @@ from tidings.cli.output import counted
 from tidings.cli.setup.database import connected, create_database
 from tidings.cli.setup.roles import OWNERS, role_name, without_login
 from tidings.contracts.queues import topology
-from tidings.kit.broker.rabbitmq.link import RabbitConnection
 from tidings.kit.broker.rabbitmq.marks import RabbitMarks
 from tidings.kit.broker.rabbitmq.topology import Layout
 from tidings.kit.redis.cache import open_redis
@@ -78,7 +77,7 @@ async def own_queues(url: str, delays: tuple[float, ...]) -> AsyncIterator[None]
     """
     layout = Layout(topology(delays))
     try:
-        connection = await aio_pika.connect(url, timeout=CONNECT_TIMEOUT, connection_class=RabbitConnection)
+        connection = await aio_pika.connect(url, timeout=CONNECT_TIMEOUT)
     except (OSError, TimeoutError, *CONNECTION_EXCEPTIONS) as error:
         raise CannotContinue(f"The broker at {without_login(url)} cannot be used: {error!r}") from error
     async with connection:
@@ -96,9 +95,7 @@ async def own_queues(url: str, delays: tuple[float, ...]) -> AsyncIterator[None]
     try:
         yield
     finally:
-        async with await aio_pika.connect(
-            url, timeout=CONNECT_TIMEOUT, connection_class=RabbitConnection
-        ) as connection:
+        async with await aio_pika.connect(url, timeout=CONNECT_TIMEOUT) as connection:
             channel = await connection.channel()
             for name in layout.names:
                 await channel.queue_delete(name)

@@ -101,7 +101,7 @@ async def put_audience(
     """Stores a group of users: everyone who matches the `filter` or, without a filter, a list.
 
     A filter is evaluated each time the audience is used. Add users to a list with `POST
-    /v1/audiences/{audience_id}/members`, or with an import.
+    /audiences/{audience_id}/members`, or with an import.
 
     For a newsletter, send the list's own id as `category`. If that category is missing, it is created with
     the list's name, and is off for SMS until a user subscribes by SMS. Renaming the list renames that

@@ -224,7 +224,7 @@ async def import_users(
     with_rejected: Rejected = False,
     max_rows: FirstRows = None,
 ) -> DuplexResponse:
-    """Creates or updates one user for each line, in the format of `POST /v1/users`.
+    """Creates or updates one user for each line, in the format of `POST /users`.
 
     Users are identified by their `external_id`, otherwise by their email address, otherwise by their phone
     number. The formats are NDJSON, CSV and .xlsx. A table has a header with our field names and
@@ -339,10 +339,10 @@ async def import_suppressions(
     sheet: Sheet = None,
     phone_country: PhoneCountry = None,
 ) -> DuplexResponse:
-    """Adds one entry for each line, in the format of `POST /v1/suppressions`.
+    """Adds one entry for each line, in the format of `POST /suppressions`.
 
     An entry that is already on the list is not an error. The formats and the response are those of `POST
-    /v1/users/import`. A table can have the columns `email`, `phone`, `token`, `reason`, `source` and
+    /users/import`. A table can have the columns `email`, `phone`, `token`, `reason`, `source` and
     `expires_at`, so you can send lists exported from providers unchanged, also as `application/json`.
     An entry without `expires_at` does not expire, whatever its reason.
     """

@@ -104,7 +104,5 @@ def _describe_unknown_key(key: str, categories: Mapping[str, Category]) -> str:
     kind = "sender" if is_sender_key(key) else "category"
     ids = sorted(one for one in categories if is_sender_key(one) == is_sender_key(key))
     more = len(ids) - NAMED_CATEGORIES
-    listed = ", ".join(ids[:NAMED_CATEGORIES]) + (
-        f" and {more} more (GET /v1/categories)" if more > 0 else ""
-    )
+    listed = ", ".join(ids[:NAMED_CATEGORIES]) + (f" and {more} more (GET /categories)" if more > 0 else "")
     return f"This {kind} does not exist. Use one of: {listed or 'none yet'}"

@@ -1,7 +1,7 @@
 """The HTTP side of the suppression list."""
 
 from contextlib import suppress
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from typing import Annotated
 from uuid import UUID
 
@@ -22,9 +22,7 @@ from tidings.contracts.users import (
     SuppressionReason,
     Suppressions,
 )
-from tidings.contracts.users.suppressions import PROVIDER_NAME, BounceRemoval, RemovedBounces
 from tidings.kit.errors import invalid_field
-from tidings.kit.formats.datetimes import storable_time
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
@@ -62,18 +60,6 @@ Email = Annotated[
 Phone = Annotated[str | None, QueryParameter(max_length=50, description="Only entries for this phone number")]
 Token = Annotated[str | None, QueryParameter(max_length=4096, description="Only entries for this push token")]
 Reason = Annotated[SuppressionReason | None, QueryParameter(description="Only entries with this reason")]
-Provider = Annotated[
-    str | None,
-    QueryParameter(pattern=PROVIDER_NAME, description="Only emails' bounces and complaints at this provider"),
-]
-Since = Annotated[
-    datetime | None,
-    QueryParameter(description="Only entries added at or after this time. The time needs a UTC offset"),
-]
-Until = Annotated[
-    datetime | None,
-    QueryParameter(description="Only entries added before this time. The time needs a UTC offset"),
-]
 Why = Annotated[
     str | None,
     QueryParameter(
@@ -144,23 +130,13 @@ async def list_suppressions(
     phone: Phone = None,
     token: Token = None,
     reason: Reason = None,
-    provider: Provider = None,
-    since: Since = None,
-    until: Until = None,
     expired: Expired = False,
     cursor: Cursor = None,
     limit: PageSize = 50,
 ) -> Suppressions:
     """Lists the entries of the suppression list, newest first."""
     wanted = SuppressionFilter(
-        email=email,
-        phone=phone and escaped(phone),
-        token=token,
-        reason=reason,
-        provider=provider,
-        since=since and storable_time("since", since),
-        until=until and storable_time("until", until),
-        expired=expired,
+        email=email, phone=phone and escaped(phone), token=token, reason=reason, expired=expired
     )
     wanted = with_normal_address(wanted, phone_numbers)
     found = await suppression_store.page(wanted, before=position_of(cursor), limit=limit + 1)
@@ -222,33 +198,6 @@ async def remove_suppression(
     Deleting an entry twice is not an error.
     """
     await suppression_store.remove(SUPPRESSION.id_of(suppression_id), why=why, actor=request.user.owner)
-
-
-@routes.post(
-    "/remove-bounces",
-    status_code=200,
-    summary="Remove a provider's bounces of a period",
-    operation_class=example_of(
-        request=BounceRemoval(
-            provider="smtp", since=EXAMPLE.created_at, until=EXAMPLE.created_at + timedelta(minutes=5)
-        ),
-        response_body=RemovedBounces(removed=30),
-    ),
-    errors={422: INVALID},
-)
-async def remove_bounces(
-    data: JSONBody[BounceRemoval], suppression_store: Store, request: AuthenticatedRequest
-) -> RemovedBounces:
-    """Removes the `hard_bounce` entries of email addresses that a provider has rejected by mistake.
-
-    Entries that are older, were imported, or were added by you stay. To see what would be removed, list the
-    suppressions with the same filters and `reason=hard_bounce`.
-    """
-    since = storable_time("since", data.since)
-    until = storable_time("until", data.until)
-    if until <= since:
-        raise invalid_field("$.until", "This time must be after `since`")
-    return RemovedBounces(removed=await suppression_store.remove_bounces(data, actor=request.user.owner))
 
 
 @routes.post(

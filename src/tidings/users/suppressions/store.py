@@ -1,7 +1,6 @@
 """SQL for the suppression list."""
 
 from collections.abc import Mapping, Sequence
-from datetime import datetime
 from hashlib import sha256
 from uuid import UUID
 
@@ -13,11 +12,10 @@ from tidings.contracts.definitions import AddressKind
 from tidings.contracts.push import DEVICE
 from tidings.contracts.users import Category, NewSuppression, Suppression, SuppressionReason
 from tidings.contracts.users.consent import ANY_REQUIRED, find_suppression
-from tidings.contracts.users.suppressions import BounceRemoval, SuppressionTerms
+from tidings.contracts.users.suppressions import SuppressionTerms
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record, record_all
-from tidings.kit.formats.datetimes import format_time
-from tidings.kit.ids import first_id_at, new_id, now
+from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import SUPPRESSION_TABLES, SUPPRESSIONS, compared, is_address, is_device
 from tidings.users.destinations.rules import shown
@@ -27,8 +25,7 @@ from tidings.users.suppression_rows import read_suppression
 from tidings.users.suppressions.rules import PRESUMED_DEAD
 
 BATCH_SECONDS = 10.0
-"""Time limit for a batch of an import or a removal."""
-MAX_REMOVED_AT_ONCE = 1_000
+"""Time limit for a batch of an import."""
 
 
 # A new entry replaces an expired one. Of two valid entries, the one with the later expiry counts, even within
@@ -99,16 +96,6 @@ _REMOVE_DISPROVED = """
     )
     returning *
 """
-# An entry that someone has added again has no `allows`. One that existed before the period keeps its id.
-_REMOVE_BOUNCES = """
-    delete from suppressions where allows is not null and id = any(array(
-        select id from suppressions
-        where reason = 'hard_bounce' and id >= $2 and id < $3
-            and allows is not null and starts_with(source, $1 || ': ')
-        order by id limit $4
-    ))
-    returning *
-"""
 _AT_EMAIL = """
     select * from suppressions where lower(email) = lower($1) and (expires_at is null or expires_at > $2)
     order by id
@@ -123,9 +110,6 @@ class SuppressionFilter(msgspec.Struct, frozen=True, kw_only=True):
     phone: str | None = None
     token: str | None = None
     reason: SuppressionReason | None = None
-    provider: str | None = None
-    since: datetime | None = None
-    until: datetime | None = None
     expired: bool = False
 
 
@@ -200,9 +184,6 @@ class SuppressionStore:
             "phone = ${}": wanted.phone,
             "token_sha256 = ${}": None if wanted.token is None else _hash_token(wanted.token),
             "reason = ${}": wanted.reason,
-            "allows is not null and starts_with(source, ${} || ': ')": wanted.provider,
-            "id >= ${}": wanted.since and first_id_at(wanted.since),
-            "${} > id": wanted.until and first_id_at(wanted.until),
             "id < ${}": before,
             "(expires_at is null or expires_at > ${})": None if wanted.expired else now(),
         }
@@ -231,21 +212,6 @@ class SuppressionStore:
     async def remove(self, suppression_id: UUID, *, why: str | None = None, actor: str) -> None:
         """Delete an entry. Deleting it twice is not an error."""
         await self._take_off(actor, _REMOVE_ONE, suppression_id, why=why)
-
-    async def remove_bounces(self, wanted: BounceRemoval, *, actor: str) -> int:
-        """Delete a provider's bounces of a period; returns how many. The audit log gets an entry a batch."""
-        period = (first_id_at(wanted.since), first_id_at(wanted.until))
-        detail = {"since": format_time(wanted.since), "until": format_time(wanted.until)}
-        removed = 0
-        while True:
-            async with self._database.transaction(timeout=BATCH_SECONDS) as connection:
-                gone = await connection.fetch(_REMOVE_BOUNCES, wanted.provider, *period, MAX_REMOVED_AT_ONCE)
-                if not gone:
-                    return removed
-                counted = {"removed": len(gone), **detail}
-                await record(connection, actor, "suppressions.bounces_removed", wanted.provider, counted)
-                await self.forget_owners(connection, gone)
-            removed += len(gone)
 
     async def clear_presumed_dead(self, kind: AddressKind, address: str, *, actor: str) -> None:
         """Delete the entries that an arrived message disproves: hard bounces and invalid addresses."""

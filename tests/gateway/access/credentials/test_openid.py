@@ -16,7 +16,6 @@ from gateway.conftest import OpenGateway
 from gateway.sending.spared import unchanged
 from support.openid_provider import CLIENT, SECRET, OpenIdProviderProcess, openid_provider
 from support.ports import free_port
-from support.private_ca import Attempt, PrivateCa, each_attempt
 
 pytestmark = pytest.mark.expensive
 
@@ -176,50 +175,6 @@ async def test_roles_in_the_userinfo_response(
         (401, "invalid_id_token"),
     ]
     assert (answers[2].status_code, answers[2].json()["role"]) == (201, "operator")
-
-
-async def test_rejected_userinfo_call(gateway: httpx.AsyncClient, provider: OpenIdProviderProcess) -> None:
-    """If the provider rejects the access token, the error names the rejection instead of an outage."""
-    token = await provider.id_token("person-without-groups")
-    body = {"id_token": token, "nonce_secret": SECRET, "access_token": "unknown"}
-    answer = await gateway.post(SIGN_IN, json=body)
-    assert status_and_code(answer) == (503, "openid_unavailable")
-    assert "provider rejects the request" in answer.json()["detail"]
-    assert "/userinfo answers 4" in answer.json()["detail"]
-
-
-@pytest.fixture(scope="module")
-def ca(tmp_path_factory: pytest.TempPathFactory) -> PrivateCa:
-    return PrivateCa(tmp_path_factory.mktemp("ca"))
-
-
-@pytest.fixture(scope="module")
-async def private_provider(ca: PrivateCa) -> AsyncIterator[OpenIdProviderProcess]:
-    """A provider with a certificate from a private CA."""
-    async with openid_provider(certificate=ca.certificate) as provider:
-        await provider.add("ada", groups=["support"])
-        yield provider
-
-
-@each_attempt
-async def test_provider_with_a_private_ca(
-    open_gateway: OpenGateway,
-    private_provider: OpenIdProviderProcess,
-    ca: PrivateCa,
-    attempt: Attempt,
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    """Signing in works only with the right CA in `SSL_CERT_FILE`, and the certificate's host name."""
-    monkeypatch.setenv("SSL_CERT_FILE", str(ca.folder / attempt.ca_file))
-    issuer = private_provider.url.replace("127.0.0.1", attempt.host)
-    settings = {"openid_client_id": CLIENT, "openid_roles_claim": "groups", "openid_roles": ROLES}
-    async with open_gateway(openid_issuer=issuer, **settings) as gateway:
-        answer = await sign_in(gateway, await private_provider.id_token("ada", url=issuer))
-    if attempt.rejection:
-        assert status_and_code(answer) == (503, "openid_unavailable")
-        assert "certificate" in answer.json()["detail"]
-    else:
-        assert answer.status_code == 201
 
 
 async def test_sign_in_without_a_role(gateway: httpx.AsyncClient, provider: OpenIdProviderProcess) -> None:

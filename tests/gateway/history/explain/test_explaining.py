@@ -83,7 +83,7 @@ async def test_explaining_an_unknown_category(
     await preferences(email=False)(world, body["user_id"])
     inline = {name: value for name, value in body.items() if name not in {"template_id", "variables"}}
     inline |= {"content": {"email": {"subject": "Reset", "text": "Reset"}}, "confidential": True}
-    for category, advice in (("transactionl", "`transactionl` does not exist"), ("marketing", "turn it on")):
+    for category, advice in (("transactionl", "`transactionl` does not exist"), ("marketing", "has chosen")):
         later = {"category": "marketing", "send_at": (now() + timedelta(hours=1)).isoformat()}
         one = await accept(caller, inline | later | {"request_id": str(new_id())})
         await admin.execute(_AS_IF_UNCHECKED, one, category)

@@ -1,7 +1,6 @@
 """Of a user's notifications with the same `dedupe_key`, only the first one within its time is created."""
 
 import asyncio
-from base64 import b64encode
 from collections import defaultdict
 from datetime import timedelta
 from typing import Any
@@ -220,12 +219,12 @@ async def test_attachments_of_deduplicated_request(
     gateway: httpx.AsyncClient, keyed: NewBody, admin: asyncpg.Connection
 ) -> None:
     """They are not stored."""
-    content = new_id().bytes
-    email = {"attachments": [{"filename": "a.txt", "content": b64encode(content).decode()}]}
+    email = {"attachments": [{"filename": f"{new_id()}.txt", "content": "VGhhbmsgeW91IQo="}]}
     await gateway.post("/v1/notifications", json=keyed())
     answer = await gateway.post("/v1/notifications", json=keyed(email=email))
     assert answer.json()["deduplicated"]
-    assert await admin.fetchval("select count(*) from attachments where content = $1", content) == 0
+    kept = "select count(*) from attachments where filename = $1"
+    assert await admin.fetchval(kept, email["attachments"][0]["filename"]) == 0
 
 
 async def test_business_keys_in_a_batch(gateway: httpx.AsyncClient, keyed: NewBody) -> None:

@@ -97,7 +97,7 @@ async def test_email_options_on_several_channels(
             other: "shop@example.com",
         }
         owners = await admin.fetch(
-            "select notification_id from attachment_uses where notification_id = any($1::uuid[])",
+            "select notification_id from attachments where notification_id = any($1::uuid[])",
             [UUID(accepted["id"]), UUID(other)],
         )
         assert [str(row["notification_id"]) for row in owners] == [other]

@@ -20,7 +20,7 @@ from tidings.gateway.sending.accept.downloads import (
     MAX_LARGE_MEBIBYTES,
 )
 from tidings.kit.diagnosis.check_runner import CheckRunner
-from tidings.kit.ids import now
+from tidings.kit.ids import first_id_at, now
 from tidings.kit.telemetry.failures import FAILURES_NEEDED, OUTAGE_SECONDS, current_failures
 
 PATH = "/v1/notifications"
@@ -369,14 +369,15 @@ async def test_link_from_an_earlier_release_stays(gateway, admin, files, new_bod
 
 
 async def test_unused_files_are_deleted(gateway, admin, files, new_body):
-    """The file of a rejected request is deleted a while after its last download, and a used file stays."""
+    """The download of a rejected request is deleted after a while, and a used file of the same age stays."""
     used, unused, young = (files.add(uuid4().bytes) for _ in range(3))
     for file in (unused, young):
         await gateway.post(PATH, json=new_body(email=attaching(file, files.add(status=404))))
-    await send(gateway, new_body(email=attaching(used)))
-    aged = "update attachments set stored_at = now() - interval '1 hour' where content = any($1)"
-    await admin.execute(aged, [used.content, unused.content, young.content])
-    await gateway.post(PATH, json=new_body(email=attaching(young, files.add(status=404))))
+    accepted = await send(gateway, new_body(email=attaching(used)))
+    await admin.execute("delete from attachment_uses where notification_id = $1", accepted["id"])
+    for hours, file in enumerate((used, unused), start=1):
+        old_id = first_id_at(now() - timedelta(hours=hours))
+        await admin.execute("update attachments set id = $1 where content = $2", old_id, file.content)
 
     await gateway.run("unused_files")
     query = "select content, notification_id = $2 from attachments where content = any($1)"

@@ -117,9 +117,7 @@ async def test_content_type_follows_from_file_name(
     """Without a content type the file name decides, in the same way on every machine."""
     notification_id = await send(gateway, new_body(**attached({"filename": filename, "content": ""})))
     kept = await admin.fetchrow(
-        "select file ->> 'filename', file ->> 'content_type' from notifications,"
-        " jsonb_array_elements(message #> '{email,attachments}') as file where id = $1",
-        UUID(notification_id),
+        "select filename, content_type from attachments where notification_id = $1", UUID(notification_id)
     )
     assert kept is not None
     assert tuple(kept) == (filename, content_type)
@@ -139,7 +137,7 @@ async def test_email_service_fetches_attachments(
     content = secrets.token_bytes(size)
     notification_id = UUID(await send(gateway, new_body(**attached(plain(content)))))
     attachment_id = await admin.fetchval(
-        "select attachment_id from attachment_uses where notification_id = $1", notification_id
+        "select id from attachments where notification_id = $1", notification_id
     )
     async with aiohttp.ClientSession() as session:
         allowed = ServiceHttp(session, gateway_url, lambda: service_token("gateway", "attachments:read"))
@@ -157,7 +155,7 @@ async def test_api_keys_cannot_read_attachments(
     """Not even a key with every scope can read attachments, and the API description omits the path."""
     notification_id = UUID(await send(gateway, new_body(**attached(plain(CONTENT)))))
     attachment_id = await admin.fetchval(
-        "select attachment_id from attachment_uses where notification_id = $1", notification_id
+        "select id from attachments where notification_id = $1", notification_id
     )
     assert_problem(await gateway.get(f"/v1/attachments/{attachment_id}"), 403, "missing_scope")
     assert "attachments/" not in (await gateway.get("/schema/openapi.json")).text

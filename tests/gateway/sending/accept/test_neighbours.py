@@ -46,26 +46,10 @@ async def test_failed_look_ups_of_one_key_stop_no_other(open_gateway, admin, use
         return "are paused" in (await send()).json()["detail"]
 
     async with open_gateway(users_url=users.url) as gateway:
-        users.replies(problem(503, "starting"))
+        users.replies(problem(503, "database_unavailable"))
         await eventually(is_stopped)
         users.replies(Reply({"recipients": [{"errors": [{"field": "$", "message": "was looked up"}]}]}))
         assert "was looked up" in (await send(headers=other)).text
-
-
-async def test_database_outage_of_the_user_service(open_gateway, users):
-    """The error names the database and not the user service, also when the calls to that are paused."""
-    codes = set()
-
-    async def is_paused():
-        asked = len(users.asked)
-        codes.add((await gateway.post(PATH, json=email(to="ada@example.com"))).json()["code"])
-        return len(users.asked) == asked
-
-    async with open_gateway(users_url=users.url) as gateway:
-        users.replies(problem(503, "database_unavailable"))
-        await eventually(is_paused)
-        codes.add((await gateway.get(PATH, params={"user_id": "customer-1"})).json()["code"])
-    assert codes == {"database_unavailable"}
 
 
 async def test_code_passes_the_look_ups_of_a_batch(open_gateway, users):

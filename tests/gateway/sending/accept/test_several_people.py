@@ -1,7 +1,6 @@
 """Events: requests with a list in `to`, a topic or an actor."""
 
 import asyncio
-from base64 import b64encode
 from datetime import UTC, datetime, timedelta
 from typing import Any
 from uuid import uuid4
@@ -200,12 +199,11 @@ async def test_local_time(gateway: Gateway, world: World) -> None:
 
 async def test_attachments(trying: Gateway, world: World, admin: asyncpg.Connection) -> None:
     """All emails share one stored file, and all notifications of a test key stay in the sandbox."""
-    content = uuid4().bytes
-    attached = {"filename": "a.txt", "content": b64encode(content).decode()}
-    body = (await add_crowd(world, 3)).event(email={"attachments": [attached]})
+    name = f"{uuid4()}.txt"
+    body = (await add_crowd(world, 3)).event(email={"attachments": [{"filename": name, "content": "SGk="}]})
     await accepted(trying, body)
     assert [one["sandbox"] for one in await sent_for(trying, body)] == [True] * 3
-    (file,) = await admin.fetch("select id from attachments where content = $1", content)
+    (file,) = await admin.fetch("select id from attachments where filename = $1", name)
     assert (
         await admin.fetchval("select count(*) from attachment_uses where attachment_id = $1", file["id"]) == 3
     )

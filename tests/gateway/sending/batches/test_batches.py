@@ -14,7 +14,6 @@ from litestar import Litestar
 from gateway.conftest import API_KEY, Gateway, NewBody
 from gateway.http.test_refusals import assert_problem
 from gateway.queues import taking
-from support.file_server import stored_files
 from support.polling import eventually
 from support.ports import free_port
 from support.serving import serving
@@ -307,9 +306,14 @@ async def test_attachments_in_a_batch(
     )
     items = [new_body(email=one), *(new_body() for _ in range(9))]
     batch = await send(gateway, items, defaults={"email": other})
-    assert [await stored_files(admin, one) for one in ids_of(batch)] == [[b"hello"]] * 10
-    query = "select message #>> '{email,attachments,0,filename}' from notifications where id = $1"
-    assert [await admin.fetchval(query, one) for one in ids_of(batch)] == ["own.txt"] + ["shared.txt"] * 9
+    rows = await admin.fetch(
+        "select notification_id::text as id, filename, content from attachments"
+        " where notification_id = any($1::uuid[])",
+        ids_of(batch),
+    )
+    assert {row["content"] for row in rows} == {b"hello"}
+    names = {row["id"]: row["filename"] for row in rows}
+    assert [names[one] for one in ids_of(batch)] == ["own.txt"] + ["shared.txt"] * 9
 
 
 async def test_batch_from_python(gateway_app: Litestar, new_body: NewBody) -> None:

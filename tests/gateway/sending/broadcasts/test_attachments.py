@@ -1,7 +1,6 @@
 """A broadcast takes the files of its attachments once, for all recipients."""
 
 from datetime import timedelta
-from uuid import uuid4
 
 from gateway.sending.broadcasts.conftest import NEWS, people
 from support.file_server import attaching, stored_files
@@ -67,11 +66,10 @@ async def test_edit_downloads_only_changed_attachments(caster, audience, admin, 
 async def test_redaction_deletes_the_file(caster, audience, admin, files, open_gateway):
     """The file goes with the content of its broadcast."""
     await audience.fill(*people(1))
-    file = files.add(uuid4().bytes)
-    broadcast_id = await caster.send(audience, notification={"email": attaching(file)})
+    broadcast_id = await caster.send(audience, notification={"email": attaching(files.add())})
     await caster.send_all(broadcast_id)
     aged = "update broadcasts set finished_at = now() - interval '2 days' where id = $1"
     await admin.execute(aged, broadcast_id)
     async with open_gateway(redact_after_days=1) as gateway:
         await gateway.run("redaction")
-    assert await admin.fetch("select from attachments where content = $1", file.content) == []
+    assert await admin.fetch("select from attachments where notification_id = $1", broadcast_id) == []

@@ -3,7 +3,6 @@
 import re
 from collections.abc import AsyncIterator
 from datetime import UTC, datetime, timedelta
-from functools import partial
 
 import asyncpg
 import pytest
@@ -35,38 +34,6 @@ async def after_restore(url: str) -> tuple[int, str]:
     """The exit code and the output of the command, without the log lines of the services in this process."""
     code, shown = await run_command("after-restore", env={"TIDINGS_GATEWAY_DATABASE_URL": url})
     return code, re.sub(r"(?m)^\d{4}-\d\d-\d\d[T ].*\n", "", shown)
-
-
-async def test_restored_broadcast_is_not_retried(
-    *, open_gateway: OpenGateway, world: World, caster: Caster, audience: Audience, database
-):
-    """Its failed recipients may have got it after the backup. A later broadcast can be retried."""
-    url, admin = database
-    await audience.join(*people(1))
-    opened = partial(open_gateway, background=True, database_url=url, cache_url=world.cache_url)
-
-    async def send_and_fail(sender: Caster) -> str:
-        broadcast_id = await sender.send(audience)
-        await sender.created(broadcast_id, 1)
-        failed = (
-            "update notifications set status = 'failed', reason = 'render_failed' where broadcast_id = $1"
-        )
-        await admin.execute(failed, broadcast_id)
-        await sender.wait_for(broadcast_id, "finished", failed=1)
-        return f"/v1/broadcasts/{broadcast_id}/retry"
-
-    async with opened() as http:
-        restored = await send_and_fail(Caster(http, caster.broker))
-    await until_disconnected(admin)
-    assert (await after_restore(url))[0] == 0
-
-    async with opened() as http:
-        for path in (restored, f"{restored}/dry-run"):
-            refused = await http.post(path)
-            assert (refused.status_code, refused.json()["code"]) == (409, "broadcast_ended")
-            assert "restored from a backup" in refused.json()["detail"]
-        later = await send_and_fail(Caster(http, caster.broker))
-        assert (await http.post(later)).json()["recipients"] == 1
 
 
 async def test_restored_work_is_paused(

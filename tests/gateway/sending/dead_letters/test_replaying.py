@@ -11,7 +11,7 @@ import pytest
 
 from gateway.conftest import NewBody
 from gateway.queues import taking
-from gateway.sending.dead_letters.letters import DEAD_LETTERS, Letters
+from gateway.sending.dead_letters.letters import Letters
 from support.file_server import stored_files
 from support.polling import eventually
 from tidings.contracts.messages import DeliveryMessage
@@ -35,24 +35,6 @@ async def test_replay_is_a_new_notification(letters: Letters) -> None:
     (replay,) = await letters.notifications()
     assert (replay["id"], replay["replay_of"]) == (made, letter["notification_id"])
     assert [one["id"] for one in (await letters.read(letter))["replays"]] == [made]
-
-
-async def test_explanation_names_who_has_replayed(letters: Letters) -> None:
-    """A replay names the key that has asked for it, alone or in a job. Without a record, it names none."""
-    alone, _ = await letters.die(2)
-    await letters.replay(alone)
-    await letters.finished(await letters.start())
-
-    async def read_origin(notification_id: str) -> str:
-        explained = await letters.gateway.get(f"/v1/notifications/{notification_id}/explain")
-        return explained.json()["steps"][0]["detail"]
-
-    own = await read_origin(alone["notification_id"])
-    replays = {one["replay_of"]: one["id"] for one in await letters.notifications()}
-    expected = f"as a resend of a notification {own}"
-    assert [await read_origin(one) for one in replays.values()] == [f"{own}, {expected}"] * 2
-    (await letters.gateway.delete(DEAD_LETTERS, params={"user_id": letters.user_id})).raise_for_status()
-    assert await read_origin(replays[alone["notification_id"]]) == expected
 
 
 async def test_replaying_twice_needs_again(letters: Letters) -> None:

@@ -8,8 +8,6 @@ import pytest
 from gateway.sending.dead_letters.letters import DEAD_LETTERS, Letters
 from support.world import fresh_address
 from tidings.contracts.codes import Reason
-from tidings.contracts.contents import MessageContent
-from tidings.contracts.email import InlineEmail
 
 pytestmark = [pytest.mark.background_jobs, pytest.mark.expensive]
 
@@ -118,31 +116,3 @@ async def test_job_counts_unknown_outcomes(letters):
     assert warned(await letters.start(dry_run=True))["may_have_arrived"].startswith("2 dead letters with")
     for reason in (Reason.OUTCOME_UNKNOWN, Reason.RENDER_FAILED):
         assert "warnings" not in await letters.start(dry_run=True, filter={"reason": reason})
-
-
-async def suppress(letters, address, reason="hard_bounce"):
-    body = {"email": address, "reason": reason}
-    (await letters.world.users.http.post("/suppressions", json=body)).raise_for_status()
-
-
-@pytest.mark.parametrize(("to_current", "skipped"), [(False, {"address_suppressed": 1}), (True, {})])
-async def test_suppression_of_the_chosen_address_counts(letters, to_current, skipped):
-    """After a bounced address is corrected, the plan and the job agree on each choice."""
-    mistyped = fresh_address()
-    await die_at(letters, mistyped)
-    await suppress(letters, mistyped)
-    await correct(letters, fresh_address())
-    plan = await letters.start(dry_run=True, to_current_address=to_current)
-    job = await letters.finished(await letters.start(to_current_address=to_current))
-    assert (plan["skipped"], job["skipped"]) == (skipped, skipped)
-    assert plan["replayable"] == job["replayed"] == len(await letters.notifications())
-
-
-@pytest.mark.parametrize(("category", "status"), [("transactional", 202), ("marketing", 409)])
-async def test_suppression_only_stops_the_replays_that_a_worker_would_stop(letters, category, status):
-    """A recipient who has unsubscribed still gets required emails."""
-    address = fresh_address()
-    content = MessageContent(email=InlineEmail(subject="Hello", text="Hello"), category=category)
-    letter = await die_at(letters, address, content=content, variables={})
-    await suppress(letters, address, "unsubscribe")
-    assert (await letters.replay(letter)).status_code == status

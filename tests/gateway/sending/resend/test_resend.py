@@ -3,7 +3,6 @@
 The tests share one file, because each file starts an email service and a gateway.
 """
 
-import asyncio
 import base64
 from datetime import timedelta
 from typing import Any
@@ -115,18 +114,6 @@ async def test_notification_is_sent_again_once(
     assert (await caller.get(f"/v1/notifications/{again['id']}")).json()["note"] is None
 
 
-async def test_repeats_with_the_same_view_send_one(caller, explained, plain) -> None:
-    """Of concurrent requests that have seen the same repeats, one sends. The next must have seen that one."""
-    original = await sent_id(caller, explained, plain)
-    path = f"/v1/notifications/{original}/repeat"
-    seen = original
-    for _ in range(2):
-        responses = await asyncio.gather(*(caller.post(path, json={"newest_seen": seen}) for _ in range(5)))
-        made, *refused = sorted(responses, key=lambda one: one.status_code)
-        assert [one.json().get("code") for one in refused] == ["already_sent"] * 4
-        seen = made.raise_for_status().json()["id"]
-
-
 async def test_repeat_shares_attachments(
     caller: httpx.AsyncClient, admin: asyncpg.Connection, body: dict[str, Any]
 ) -> None:
@@ -138,15 +125,13 @@ async def test_repeat_shares_attachments(
     one = response.json()["id"]
     content = (await caller.get(f"/v1/notifications/{one}/content")).json()
     assert [(file["filename"], file["size"]) for file in content["files"]] == [("terms.txt", 19)]
-    async with admin.transaction():  # 1.4 recorded no use, and a trigger would delete the file with it
-        await admin.execute("set local session_replication_role = replica")
-        await admin.execute("delete from attachment_uses where notification_id = $1", UUID(one))
+    await admin.execute("delete from attachment_uses where notification_id = $1", UUID(one))
     again = (await caller.post(f"/v1/notifications/{one}/repeat")).json()["id"]
     assert await stored_files(admin, again) == [b"All rights reserved"]
     async with admin.transaction():
         await redact(admin, [UUID(again)], erased=False)
     assert await stored_files(admin, one) == [b"All rights reserved"]
-    await admin.execute("delete from attachment_uses where notification_id = $1", UUID(one))
+    await admin.execute("delete from attachments where notification_id = $1", UUID(one))
     refused = await caller.post(f"/v1/notifications/{one}/repeat")
     assert (refused.status_code, refused.json()["code"]) == (409, "content_lost")
 

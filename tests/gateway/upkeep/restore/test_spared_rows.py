@@ -158,7 +158,7 @@ async def test_stopping_broadcasts(rows, old, reader):
 
 
 async def test_stopping_retried_broadcasts(rows, old, reader):
-    """A finished broadcast's dead letters can be replayed, unless a retry after the backup has ended."""
+    """A finished broadcast can still be retried, unless a retry after the backup has ended."""
     cases = alike("retried", "retried before", "edited") | {"still retrying": {"status": "running"}}
     restored = await rows.add("broadcasts", alike(*cases), status="finished", finished_at=PAST)
     await old.add("broadcasts", with_ids(restored, cases), status="finished")

@@ -81,7 +81,6 @@ async def test_deleting_attachments(rows):
             "of a dead letter": {},
             "shared with a notification": {},
             "shared with a dead letter": {},
-            "shared with a broadcast": {},
             "shared with a notification that is young": {},
             "of a broadcast": {},
         },
@@ -91,17 +90,15 @@ async def test_deleting_attachments(rows):
     shared = {name: {} for name in files if name.startswith("shared")}
     young = {"shared with a notification that is young": id_of(PAST)}
     shared |= {name: {"notification_id": one} for name, one in young.items()}
-    uses = await rows.add("attachment_uses", shared, ids_at=OLD, attachment_id=files)
-    users |= uses | young
-    await rows.add("broadcasts", {name: {"id": users[name]} for name in users if "a broadcast" in name})
+    await rows.add("broadcasts", {"with a file": {"id": users["of a broadcast"]}})
+    users |= await rows.add("attachment_uses", shared, ids_at=OLD, attachment_id=files)
+    users |= young
     await rows.add("notifications", {name: {"id": users[name]} for name in users if "a notification" in name})
     letters = {name: {"notification_id": users[name]} for name in users if "a dead letter" in name}
     await rows.add("dead_letters", letters)
     await rows.lock(files)
 
-    await remove(rows, "attachment_uses")
     await remove(rows, "attachments")
-    assert await uses.changed() == {"shared with a deleted notification"}
     assert await files.changed() == {"unused", "shared with a deleted notification"}
 
 

@@ -18,11 +18,6 @@ CREDENTIAL_REFUSED = Gauge(
     "1 while a provider refuses our credentials, a sender or many recipients: page an operator",
     ["channel", "provider"],
 )
-REJECTED_IN_A_ROW = Gauge(
-    "tidings_provider_rejected_in_a_row",
-    "Messages in a row that a provider has rejected permanently, if there are at least five",
-    ["channel", "provider"],
-)
 _NEED_OPERATOR: Final = frozenset(
     {ProviderHealth.CREDENTIALS_REJECTED, ProviderHealth.SENDER_REJECTED, ProviderHealth.RECIPIENTS_REJECTED}
 )
@@ -34,7 +29,6 @@ def register_gauges(channel: Channel, route: Route[Any, Any]) -> None:
     for state in BreakerState:
         STATE.labels(channel, name, state).set_function(partial(_is_in_state, route, state))
     CREDENTIAL_REFUSED.labels(channel, name).set_function(partial(_needs_operator, route))
-    REJECTED_IN_A_ROW.labels(channel, name).set_function(partial(_count_rejected, route))
 
 
 def _is_in_state(route: Route[Any, Any], state: BreakerState) -> bool:
@@ -43,9 +37,3 @@ def _is_in_state(route: Route[Any, Any], state: BreakerState) -> bool:
 
 def _needs_operator(route: Route[Any, Any]) -> bool:
     return judge_provider(route).health in _NEED_OPERATOR
-
-
-def _count_rejected(route: Route[Any, Any]) -> int:
-    """An old run counts as 0, because this worker may get no other message that could end it."""
-    is_rejecting = judge_provider(route).health is ProviderHealth.MESSAGES_REJECTED
-    return route.calls.rejected if is_rejecting and route.calls.recent_rejection else 0

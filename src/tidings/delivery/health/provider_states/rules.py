@@ -6,15 +6,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from tidings.contracts.codes import Channel, ErrorOwner
-from tidings.contracts.providers import (
-    BreakerState,
-    BudgetLeft,
-    ProviderHealth,
-    ProviderRefusal,
-    ProviderState,
-    RecentCalls,
-)
+from tidings.contracts.codes import Channel
+from tidings.contracts.providers import BreakerState, BudgetLeft, ProviderHealth, ProviderState, RecentCalls
 from tidings.delivery.health.provider_states.reports import ProviderReport, WorkerReport
 from tidings.delivery.routing.calls import (
     RECENT_SECONDS,
@@ -38,8 +31,7 @@ _REMEDIES: Final = {
     ),
     ProviderHealth.MESSAGES_REJECTED: (
         "Do what its response asks for. A relay often needs a login, or permission for this machine's "
-        "address or your sender. Then remove any suppressions that it has caused, on the console's page "
-        "Providers, and replay the dead letters"
+        "address or your sender. Then replay the dead letters"
     ),
     ProviderHealth.SENDER_REJECTED: (
         "Verify the sender's address or domain there. Tidings tries it again every ten minutes at the latest"
@@ -99,12 +91,10 @@ def _merge_provider_reports(
 ) -> ProviderState:
     """Merge the workers' reports on one provider. The worst state wins."""
     accepted = [one.last_accepted_at for one in by_worker.values() if one.last_accepted_at]
-    refusals = [one.last_refusal for one in by_worker.values() if one.last_refusal]
-    last_refusal = max(refusals, key=lambda one: one.at, default=None)
     reports = [_without_ended_problem(one, max(accepted, default=None)) for one in by_worker.values()]
-    reports = [_without_ended_outage(one, last_refusal) for one in reports]
     worst = min(reports, key=_severity_rank)
     alike = [one for one in reports if _severity_rank(one) == _severity_rank(worst)]
+    refusals = [one.last_refusal for one in reports if one.last_refusal]
     return ProviderState(
         channel=channel,
         name=worst.name,
@@ -123,7 +113,7 @@ def _merge_provider_reports(
         lanes=worst.lanes,
         budget=budget,
         recent=recent,
-        last_refusal=last_refusal,
+        last_refusal=max(refusals, key=lambda one: one.at, default=None),
         status_page=worst.status_page,
     )
 
@@ -142,15 +132,6 @@ def _without_ended_problem(report: ProviderReport, accepted_at: datetime | None)
         return report
     if accepted_at and last.at < min(accepted_at, now() - timedelta(seconds=STEADY_SECONDS)):
         return replace(report, health=ProviderHealth.IDLE, detail=None)
-    return report
-
-
-def _without_ended_outage(report: ProviderReport, newest: ProviderRefusal | None) -> ProviderReport:
-    """End an outage that a worker has not tested since its pause, if another one has had a response since."""
-    is_untested = report.health is ProviderHealth.DOWN and report.state is BreakerState.HALF_OPEN
-    has_responded = newest and newest.owner not in {ErrorOwner.OUTAGE, ErrorOwner.AMBIGUOUS}
-    if is_untested and has_responded and report.last_refusal not in {None, newest}:
-        return replace(report, health=ProviderHealth.IDLE, reason=None, detail=None)
     return report
 
 

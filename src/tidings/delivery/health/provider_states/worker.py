@@ -14,17 +14,14 @@ import structlog
 from redis.asyncio import Redis
 
 from tidings.contracts.codes import Channel, Priority
-from tidings.contracts.providers import BudgetLeft, ChannelStates, RejectionRun
+from tidings.contracts.providers import BudgetLeft, ChannelStates
 from tidings.contracts.worker_reports import REPORT_KEPT_SECONDS, worker_reports_key
 from tidings.delivery.health.provider_states.gauges import register_gauges
 from tidings.delivery.health.provider_states.reports import WorkerReport, build_worker_report
 from tidings.delivery.health.provider_states.rules import merge_reports
-from tidings.delivery.health.provider_states.runs import RunHistory
-from tidings.delivery.health.provider_states.tries import TryRequests
 from tidings.delivery.providers_file import Providers
 from tidings.delivery.routing.routes import Routes
 from tidings.kit.broker.port import Consumer
-from tidings.kit.errors import NotFound
 from tidings.kit.jobs import Job, Jobs
 from tidings.kit.redis.report_exchange import ReportExchange
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
@@ -52,10 +49,6 @@ class ChannelProviders:
         self._exchange = ReportExchange(
             redis, worker_reports_key(channel), WorkerReport, seconds=REPORT_KEPT_SECONDS
         )
-        self._histories = {
-            name: RunHistory(redis, channel, name, route.calls) for name, route in routes.by_name.items()
-        }
-        self._tries = {name: TryRequests(redis, channel, route) for name, route in routes.by_name.items()}
         self._worker = f"{socket.gethostname()}:{os.getpid()}"
         self._failed = False
         self._consumers: Mapping[Priority, Consumer] = {}
@@ -72,31 +65,19 @@ class ChannelProviders:
         """Read the providers' health, merged over all workers; without Redis, from this worker only."""
         try:
             others = [one for one in await self._exchange.read() if one.worker != self._worker]
-            runs = await self._read_runs()
             gap = None
         except UNREACHABLE:
             others = []
-            runs = {}
             gap = WITHOUT_REDIS
         own = build_worker_report(self._worker, self._routes, self._file, has_ledger=gap is None)
         reports = [own, *others]
         budgets = {} if gap else await self._read_budgets()
-        providers = [
-            msgspec.structs.replace(one, rejection_runs=runs.get(one.name, []))
-            for one in merge_reports(self._channel, reports, budgets)
-        ]
-        return ChannelStates(channel=self._channel, workers=len(reports), gap=gap, providers=providers)
-
-    async def end_pauses(self, name: str) -> None:
-        """Make all workers try a provider again; without Redis, only this one.
-
-        Raises:
-            NotFound: `unknown_provider`.
-        """
-        if name not in self._tries:
-            raise NotFound(f"No {self._channel} provider has this name", code="unknown_provider")
-        with suppress(*UNREACHABLE):
-            await self._tries[name].request()
+        return ChannelStates(
+            channel=self._channel,
+            workers=len(reports),
+            gap=gap,
+            providers=merge_reports(self._channel, reports, budgets),
+        )
 
     @asynccontextmanager
     async def reporting(self) -> AsyncIterator[None]:
@@ -125,19 +106,11 @@ class ChannelProviders:
             self._routes.wakeup.start_interval(REPORT_SECONDS)
         try:
             await self._exchange.put(self._worker, report)
-            for history in self._histories.values():
-                await history.save()
-            for provider in report.providers:
-                if provider.reason is not None:
-                    await self._tries[provider.name].follow()
             self._failed = False
         except UNREACHABLE as error:
             if not self._failed:
                 log.warning(_NOT_REPORTED, error=redis_reason(error))
             self._failed = True
-
-    async def _read_runs(self) -> dict[str, list[RejectionRun]]:
-        return {name: await history.read() for name, history in self._histories.items()}
 
     async def _read_budgets(self) -> dict[str, BudgetLeft]:
         routes = self._routes.by_name

@@ -20,7 +20,7 @@ from tidings.providers import Accepted, Email, Provider, Receipt, Rejected, Requ
 
 _BAD_ADDRESS = re.compile(r"'?\bto\b'? parameter is not a valid address", re.IGNORECASE)
 _LIMIT = re.compile(r"limit exceeded|try again", re.IGNORECASE)
-_DISABLED = re.compile(r"not allowed to send:.{0,40}\bdisabled\b|\bdomain is unverified\b", re.IGNORECASE)
+_DISABLED = re.compile(r"not allowed to send:.{0,40}\bdisabled\b", re.IGNORECASE)
 _RESET = re.compile(r"try again after (.{20,30} UTC)")
 _RECIPIENT_LIMIT = 420
 """The status for a domain's limit of recipients: https://github.com/mailgun/mailgun-java/issues/50"""
@@ -66,7 +66,8 @@ class Mailgun(Provider[Email]):
             return Accepted(ref, text) if ref else None
         if response.status in _REFUSALS and _LIMIT.search(text):
             return Rejected("throttle", text, wait=_seconds_until_reset(text))
-        if _DISABLED.search(text) or response.status == HTTPStatus.NOT_FOUND:  # the domain in the URL
+        is_disabled = response.status == HTTPStatus.FORBIDDEN and _DISABLED.search(text)
+        if is_disabled or response.status == HTTPStatus.NOT_FOUND:  # the domain in the URL
             return Rejected("account")
         if response.status in _REFUSALS and _BAD_ADDRESS.search(text):
             return Rejected("recipient", text)

@@ -26,10 +26,9 @@ from tidings.email.providers.resources import EmailResources
 
 _QUOTAS = {"daily_quota_exceeded", "monthly_quota_exceeded"}
 _ABOUT_THE_SENDER = "invalid_from_address"
-_UNVERIFIED_DOMAIN = re.compile(r"domain is not verified|not authorized to send emails from", re.IGNORECASE)
+_UNVERIFIED_DOMAIN = re.compile(r"domain is not verified", re.IGNORECASE)
 """https://resend.com/docs/knowledge-base/403-error-domain-mismatch
 
-The second wording is for a key that is limited to another domain.
 Without any verified domain, Resend rejects all recipients but the account's owner, with the same status."""
 _WRONG_KEY = re.compile(r"^\w+_api_key:|API key is invalid")
 """The status can be 400, 401 or 403, and the name `validation_error`."""

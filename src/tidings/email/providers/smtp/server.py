@@ -9,7 +9,6 @@ from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.providers.smtp.presets import PRESETS, find_preset
 from tidings.kit.memory_files import name_file
 from tidings.kit.settings import SettingsError
-from tidings.kit.tls import create_client_context
 
 Tls = Literal["none", "starttls", "implicit"]
 
@@ -87,7 +86,7 @@ def _usual_tls(host: str, config: SmtpConfig) -> Tls:
 
 def _create_tls_context(name: str, ca_file: str | None) -> ssl.SSLContext:
     try:
-        return create_client_context(ca_file=ca_file)
+        return ssl.create_default_context(cafile=ca_file)
     except OSError as error:
         raise SettingsError(
             f"The provider `{name}` cannot read its `ca_file` {name_file(ca_file or '')} "

@@ -321,8 +321,8 @@ def _connect_failure(server: SmtpServer, error: Exception) -> OperatorNeeded | C
     if isinstance(error, ssl.SSLCertVerificationError):
         return OperatorNeeded(
             f"The certificate of {server} cannot be trusted: {error.verify_message.rstrip('.')}. It must be "
-            "current, and for this host name. Name a self-signed one or a private CA in SSL_CERT_FILE, or as "
-            "`ca_file` in the providers file. Without a login, `tls` or TIDINGS_EMAIL_SMTP_TLS can be `none`"
+            "current, and for this host name. Name a self-signed one as `ca_file` in the providers file. "
+            "Without a login, `tls` or TIDINGS_EMAIL_SMTP_TLS can be `none`"
         )
     hint = f" (is `tls` = {server.tls} right for this port?)" if isinstance(error, ssl.SSLError) else ""
     message = f"{type(error).__name__} {error}".rstrip()

@@ -13,13 +13,12 @@ from tidings.contracts.senders import NewSender
 from tidings.contracts.templates import ALWAYS_REQUIRED
 from tidings.contracts.users import Categories, Category, NewCategory
 from tidings.gateway.access.credentials.store import KeyStore
-from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.front.proxy.calls import Call
 from tidings.gateway.sending.accept.from_addresses import DomainChecks
 from tidings.gateway.sending.broadcasts.listing.deletion_guard import DeletionGuard
 from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
 from tidings.gateway.sending.digests.templates import REMEDY, unfit_for_digests
-from tidings.kit.errors import Conflict, invalid_field
+from tidings.kit.errors import Conflict, Unavailable, invalid_field
 from tidings.kit.ids import uuid_of
 from tidings.kit.mail.addresses import domain_of, normal_email
 
@@ -96,8 +95,11 @@ class ForwardedChangeValidator:
         raise Conflict(message, code="sender_in_use")
 
     async def _fetch_categories(self) -> list[Category]:
-        with requiring_service("users", to="check the categories"):
+        try:
             found = await self._users.read(Categories, "/categories", params={"limit": "200"})
+        except (RemoteUnavailable, RemoteProblem) as error:
+            message = f"Cannot check the categories, because the user service is not responding: {error}"
+            raise Unavailable(message, code="users_unavailable", retry_after=2) from error
         return found.categories
 
     async def refuse_used_audience(self, call: Call[None]) -> None:

@@ -11,7 +11,6 @@ from tidings.contracts.stored_details import (
     NO_CATEGORY,
     ON_PROVIDERS_LIST,
     ON_SUPPRESSION_LIST,
-    TURNED_OFF,
 )
 from tidings.contracts.users.suppressions import SuppressionReason
 from tidings.gateway.history.explain.summary import is_skipped, left_out, unreached_targets
@@ -31,10 +30,6 @@ _ASK_FOR_START: Final = (
 )
 _CONFIRM_ADDRESS: Final = (
     "If the user has proved that the address is theirs, confirm it. They can then undo its opt-out."
-)
-_TURN_ON: Final = (
-    "If the user wants it, turn it on in their preferences. A colleague or your application may have turned "
-    "it off, or it is off by default."
 )
 _NEEDS_NEW_CODE: Final = (
     "Its secret values were deleted. If it is still needed, create a new code or link, and send a new "
@@ -170,8 +165,6 @@ def _advice_for_reason(found: Notification, reason: Reason | None, stop: str) ->
         return _ALL_LEFT_OUT
     if stop.startswith(ADDRESS_OPTED_OUT):
         return _CONFIRM_ADDRESS
-    if stop.startswith(TURNED_OFF):
-        return _TURN_ON
     if f"{ON_SUPPRESSION_LIST}{SuppressionReason.STOPPED}" in stop:
         return _advise_resending(found, _ASK_FOR_START)
     if reason and reason in _RESEND_BY_REASON:

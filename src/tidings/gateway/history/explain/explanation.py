@@ -102,7 +102,8 @@ def _explain_acceptance(
     def step(name: Step, verdict: Verdict, detail: str) -> ExplainedStep:
         return ExplainedStep(step=name, verdict=verdict, at=event.at, detail=detail)
 
-    yield step(Step.ACCEPTED, Verdict.PASSED, _describe_origin(found, facts))
+    sandbox = ", which is a test key" if found.sandbox else ""
+    yield step(Step.ACCEPTED, Verdict.PASSED, f"from `{facts.caller}`{sandbox}")
     if found.template_version == INLINE_VERSION:
         yield step(Step.TEMPLATE, Verdict.SKIPPED, INLINE)
     elif found.template_version is not None:
@@ -118,14 +119,6 @@ def _explain_acceptance(
         yield step(Step.REPLAY, Verdict.PASSED, f"sends {found.replay_of} again{note}")
     if facts.fallback_id is not None:
         yield step(Step.FALLBACK, Verdict.PASSED, f"the fallback is {facts.fallback_id}")
-
-
-def _describe_origin(found: Notification, facts: ExplanationFacts) -> str:
-    if found.replay_of is None:
-        return f"from `{facts.caller}`" + (", which is a test key" if found.sandbox else "")
-    resender = f"from `{facts.resent_by}`, " if facts.resent_by else ""
-    sandbox = ", with a test key" if found.sandbox else ""
-    return f"{resender}as a resend of a notification from `{facts.caller}`{sandbox}"
 
 
 def _explain_scheduling(facts: ExplanationFacts, event: TimelineEvent) -> ExplainedStep:

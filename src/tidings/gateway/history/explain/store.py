@@ -31,8 +31,7 @@ class ExplanationFacts:
     `traces` maps each status event to the worker's decisions that led to it. `caller` is the name of the API
     key or service that sent the notification. `dispatch_at` is the earliest time to publish it to the broker
     again. `is_held` is true if it waits, or has waited, to be combined into a digest. If it is a digest
-    itself, `event_count` is the number of notifications in it. `resent_by` names who has sent the original
-    again, as long as the audit log or the replay job says so.
+    itself, `event_count` is the number of notifications in it.
     """
 
     caller: str
@@ -47,7 +46,6 @@ class ExplanationFacts:
     traces: Mapping[EventId, list[Decision]]
     is_held: bool = False
     event_count: str | None = None
-    resent_by: str | None = None
 
     @property
     def fallback_condition(self) -> str:
@@ -71,11 +69,8 @@ class ExplanationStore(SqlStore):
             if row is None:
                 return None
             events = await connection.fetch(_READ_TRACES, notification_id)
-            facts = dict(row)
-            if original := facts.pop("replay_of"):
-                facts["resent_by"] = await connection.fetchval(_READ_RESENDER, notification_id, original)
         traces = {event[:4]: msgspec.convert(event["trace"], list[Decision]) for event in events}
-        return ExplanationFacts(**facts, traces=traces)
+        return ExplanationFacts(**row, traces=traces)
 
     async def read_message(self, notification_id: UUID) -> DeliveryMessage | None:
         """A notification's message for a dry run, without its attachments; None if the id is unknown."""
@@ -93,8 +88,7 @@ class ExplanationStore(SqlStore):
 
 _READ = """
 select coalesce(k.name, n.owner) as caller, n.queued_at, n.dispatch_at, n.group_id, n.fallback_of,
-    n.replay_of, n.fallback_unless, n.fallback_id,
-    n.digest_key is not null or n.digest_id is not null as is_held,
+    n.fallback_unless, n.fallback_id, n.digest_key is not null or n.digest_id is not null as is_held,
     case when n.message @> '{"is_digest": true}' then n.message #>> '{variables,count}' end as event_count,
     (select id from dead_letters where notification_id = n.id order by id desc limit 1) as dead_letter_id,
     array(
@@ -102,20 +96,6 @@ select coalesce(k.name, n.owner) as caller, n.queued_at, n.dispatch_at, n.group_
     ) as replays
 from notifications n left join api_keys k on k.id::text = n.owner
 where n.id = $1
-"""
-# A resend belongs to the API key of its original, so its own row does not say who has asked for it.
-_READ_RESENDER = """
-with letters as (select array(select id from dead_letters where notification_id = $2) as ids), actors as (
-    select actor from letters, audit_log
-    where subject = any((letters.ids || $2::uuid)::text[]) and detail ->> 'notification_id' = $1::uuid::text
-    union all
-    select actor from letters, replay_jobs j
-    where exists (
-        select from replay_items
-        where job_id = j.id and dead_letter_id = any(letters.ids) and notification_id = $1 offset 0
-    )
-)
-select coalesce(k.name, actor) from actors left join api_keys k on k.id::text = actor
 """
 _READ_MESSAGE = f"""
 select ({WHOLE_MESSAGE.format(row="n")}) #- '{{email,attachments}}' from notifications n where id = $1

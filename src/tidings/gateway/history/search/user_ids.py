@@ -10,7 +10,6 @@ from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.followers import ParticipantQuery
 from tidings.contracts.notifications import NotificationFilter
 from tidings.gateway.access.merges.users import MergedUsers
-from tidings.gateway.access.outages import outage_error, requiring_service
 from tidings.gateway.history.search.store import SearchStore
 from tidings.kit.errors import Unavailable, invalid_field
 from tidings.kit.ids import may_be_ours, normalize_id, uuid_of
@@ -39,7 +38,7 @@ class UserIdResolver:
             user_id = uuid_of(name)
             # An `external_id` can be a UUID too, but no notification is stored under it.
             if user_id is None or not await self._has_notifications(str(user_id)):
-                raise outage_error("users", error, to="look up the user") from error
+                raise _users_unavailable_error(error) from error
         return None if user_id is None else str(user_id)
 
     async def find_for_filter(self, name: str, *, prefers_guest: bool = False) -> str | None:
@@ -87,8 +86,10 @@ class UserIdResolver:
         address = name.strip()
         if "@" not in address and not address.startswith("+"):
             return None
-        with requiring_service("users", to="look up the user"):
+        try:
             found = await self.users.recipients.address_owner(address)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            raise _users_unavailable_error(error) from error
         if found.shares_address:
             message = "Several users have this address or phone number. Give an `external_id` or an `id`"
             raise invalid_field("$.user_id", message, code="shared_address")
@@ -104,3 +105,8 @@ class UserIdResolver:
     async def _has_notifications(self, user_id: str) -> bool:
         wanted = NotificationFilter(user_id=user_id)
         return bool(await self.notifications.page(wanted, None, before=None, limit=1))
+
+
+def _users_unavailable_error(error: Exception) -> Unavailable:
+    message = f"Cannot look up the user, because the user service is not responding: {error}"
+    return Unavailable(message, code="users_unavailable", retry_after=2)

@@ -44,9 +44,6 @@ Status = Annotated[DeliveryStatus | None, QueryParameter(description="Only deliv
 Since = Annotated[
     datetime | None, QueryParameter(description="Only events from this time on. The time needs a UTC offset")
 ]
-Until = Annotated[
-    datetime | None, QueryParameter(description="Only events before this time. The time needs a UTC offset")
-]
 
 
 routes = Routes(
@@ -135,13 +132,11 @@ async def count_callback_backlog(
     request: AuthenticatedRequest,
     callbacks: NamedDependency[Callbacks],
     since: Since = None,
-    until: Until = None,
 ) -> CallbackBacklog:
     """Counts the events that `recover` with the same `since` would send, and those still waiting."""
     since = storable_time("since", since) if since else None
-    until = storable_time("until", until) if until else None
     endpoint = await find_endpoint(request.user, callbacks.endpoints, endpoint_id)
-    return await callbacks.deliveries.backlog(endpoint.id, since, until=until, most=MAX_RECOVERED)
+    return await callbacks.deliveries.backlog(endpoint.id, since, most=MAX_RECOVERED)
 
 
 @routes.post(

@@ -221,9 +221,6 @@ NEWEST = 20
 _SHOWN = f"""
 id, owner, name, url, events, channels, description, status, status_because, failures, failing_since,
 case when old_secret_until > now() then old_secret_until end as old_secret_until, created_at, updated_at,
-exists (
-    select from api_keys k where k.id::text = owner and (k.revoked_at is not null or k.expires_at <= now())
-) as key_ended,
 (select attempt from (
     select log->-1 as attempt from (
         select log from callback_deliveries d

@@ -1,18 +1,10 @@
-"""Attachments: files stored with their notifications, which the email service fetches.
+"""Attachments: files stored with their notifications, which the email service fetches."""
 
-Equal files of one caller have the same id, so they are stored once. `attachment_uses` lists the notifications
-and broadcasts that have each file. Triggers delete a file with its last use, and never earlier
-(migrations/0104_equal_files.sql).
-"""
-
-import hashlib
-from collections.abc import AsyncIterator, Collection, Iterable, Sequence
+from collections.abc import AsyncIterator, Iterable, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Self
 from uuid import UUID
 
-import asyncpg
 import msgspec
 from litestar import get
 from litestar.di import NamedDependency
@@ -21,8 +13,8 @@ from litestar.response import Stream
 
 from tidings.contracts.messages import DeliveryMessage
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.errors import Unavailable
 from tidings.kit.http.resources import Resource
+from tidings.kit.ids import first_id_at, now
 from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.postgres.stores import SqlStore
 from tidings.kit.security.auth import only_services, requires
@@ -43,21 +35,13 @@ ATTACHMENT = Resource("attachment", code="unknown_attachment")
 
 @dataclass(frozen=True, slots=True)
 class AttachmentFile:
-    """The bytes of an attachment. Only the messages that refer to it have its name and type."""
+    """The file of an attachment. The broker's message only refers to it."""
 
     id: UUID
+    filename: str
+    content_type: str
+    content_id: str | None
     content: bytes
-
-    @classmethod
-    def of_owner(cls, owner: str, content: bytes) -> Self:
-        """The file with an id that depends on its bytes and on the caller who sends it.
-
-        Callers share no files, because a quick response would reveal that another has sent the same one.
-        """
-        digest = hashlib.sha256(hashlib.sha256(owner.encode()).digest())
-        digest.update(content)
-        # Release 2.0 only deletes unused files whose ids look old, so the first byte is 0.
-        return cls(UUID(bytes=b"\0" + digest.digest()[:15]), content)
 
 
 async def use_files(
@@ -65,22 +49,14 @@ async def use_files(
 ) -> None:
     """Keep the files of new notifications, in the transaction of `connection`.
 
-    `files` came inside the requests. Downloaded files are stored already. Call this once in a transaction,
-    because it locks the files in an order that prevents deadlocks.
-
-    Raises:
-        Unavailable: a downloaded file was equal to a stored one, whose last use has been removed since.
+    `files` came inside the requests. Downloaded files are stored already. A shared file is stored once.
     """
     uses = _list_uses(messages)
-    if not uses:
-        return
     used = {file_id for file_id, _ in uses}
-    await _insert_missing_files(connection, used, files)
-    try:
+    if new := {file.id: file for file in files if file.id in used}:
+        await _insert_files(connection, new.values())
+    if uses:
         await connection.execute(_USE, *map(list, zip(*uses, strict=True)), UNUSED)
-    except asyncpg.ForeignKeyViolationError as error:
-        message = "The file of an attachment has to be downloaded again. Send the request again"
-        raise Unavailable(message, code="attachment_unavailable") from error
 
 
 async def use_broadcast_files(connection: Connection, broadcast_id: UUID, message: DeliveryMessage) -> None:
@@ -106,15 +82,10 @@ def _list_uses(messages: Iterable[DeliveryMessage]) -> list[tuple[UUID, UUID]]:
     return sorted({(file.id, user) for user, email in emails for file in email.attachments if file.id})
 
 
-async def _insert_missing_files(
-    connection: Connection, ids: Collection[UUID], files: Iterable[AttachmentFile]
-) -> None:
-    """Keep the stored files among `ids` from being deleted, and insert the others from `files`."""
-    stored = {row["id"] for row in await connection.fetch(_LOCK, list(ids))}
-    missing = {one.id: one.content for one in files if one.id in ids and one.id not in stored}
-    if missing:
-        # One by one, because together they could be too large for one message to PostgreSQL.
-        await connection.executemany(_INSERT, [(one, UNUSED, missing[one]) for one in sorted(missing)])
+async def _insert_files(connection: Connection, files: Iterable[AttachmentFile]) -> None:
+    rows = [(one.id, UNUSED, one.filename, one.content_type, one.content_id, one.content) for one in files]
+    # One by one, because together they could be too large for one message to PostgreSQL.
+    await connection.executemany(_INSERT, rows)
 
 
 class AttachmentStore(SqlStore):
@@ -129,16 +100,15 @@ class AttachmentStore(SqlStore):
         await self._additions.submit(file)
 
     async def _add_batch(self, files: list[AttachmentFile]) -> Sequence[None]:
-        ids = {one.id for one in files}
         async with self._database.transaction(timeout=WRITE_TIMEOUT) as connection:
-            await _insert_missing_files(connection, ids, files)
-            await connection.execute(_RENEW_UNUSED, list(ids), UNUSED)
+            await _insert_files(connection, files)
         return [None] * len(files)
 
     async def delete_unused(self) -> bool:
         """Delete some files that no notification came to use; returns whether there may be more."""
+        before = first_id_at(now() - UNUSED_LIFETIME)
         rows = await self._database.fetch(
-            _DELETE_UNUSED, UNUSED, UNUSED_LIFETIME, FILES_AT_ONCE, timeout=WRITE_TIMEOUT
+            _DELETE_UNUSED, UNUSED, before, FILES_AT_ONCE, timeout=WRITE_TIMEOUT
         )
         return len(rows) == FILES_AT_ONCE
 
@@ -171,33 +141,21 @@ async def read_attachment(
     return Stream(attachments.read_slices(attachment_id, size), headers={"Content-Length": str(size)})
 
 
-# Requests with the same file do not wait for this lock of each other.
-_LOCK = "select id from attachments where id = any($1::uuid[]) order by id for key share"
 _INSERT = """
-insert into attachments (id, notification_id, filename, content_type, content) values ($1, $2, '', '', $3)
-on conflict (id) do nothing
-"""
-_RENEW_UNUSED = """
-update attachments set stored_at = now() where id = any(array(
-    select id from attachments where id = any($1::uuid[]) and notification_id = $2
-    order by id for no key update
-))
+insert into attachments (id, notification_id, filename, content_type, content_id, content)
+values ($1, $2, $3, $4, $5, $6)
 """
 _USE = """
 with first_use as (
     update attachments set notification_id = ($2::uuid[])[array_position($1::uuid[], id)]
-    where id = any(array(
-        select id from attachments where id = any($1::uuid[]) and notification_id = $3
-        order by id for no key update
-    ))
+    where id = any($1::uuid[]) and notification_id = $3
 )
 insert into attachment_uses (attachment_id, notification_id) select * from unnest($1::uuid[], $2::uuid[])
 on conflict do nothing
 """
 _DELETE_UNUSED = """
 delete from attachments where id = any(array(
-    select id from attachments where notification_id = $1 and stored_at < now() - $2::interval
-    limit $3 for update skip locked
+    select id from attachments where notification_id = $1 and id < $2 limit $3 for update skip locked
 ))
 returning 1
 """

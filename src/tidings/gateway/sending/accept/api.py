@@ -24,7 +24,6 @@ from tidings.gateway.sending.accept.acceptance import (
 from tidings.gateway.sending.accept.dry_runs import DryRunner
 from tidings.gateway.sending.accept.reading import decode_files, read_notification
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
-from tidings.gateway.sending.accept.shedding import LoadShedder
 from tidings.kit.concurrency.fair_queuing import current_traffic_class
 from tidings.kit.concurrency.turns import SEND_BYTES, Demand
 from tidings.kit.errors import ContentTooLarge, Problem
@@ -112,7 +111,6 @@ async def send_notification(
     dry_runs: NamedDependency[DryRunner],
     idempotency_key: IdempotencyKey = None,
     *,
-    shedder: NamedDependency[LoadShedder],
     dry_run: DryRunFlag = False,
 ) -> Response[Accepted] | Response[DryRun]:
     """Sends a notification to one recipient, a list or the followers of a topic, on one channel or several.
@@ -127,11 +125,10 @@ async def send_notification(
     key = None if idempotency_key is None else read_key(idempotency_key)
     usage = usage_of(request)
     one = Submission(notification, key, request.user, usage)
-    async with shedder.admitting(one.traffic_class, one.named_recipients):
-        if dry_run or is_dry_run(request):
-            current_traffic_class.set(one.traffic_class)
-            return Response(await dry_runs.run(notification, key, request.user, usage), status_code=200)
-        accepted = await acceptance.accept(one)
+    if dry_run or is_dry_run(request):
+        current_traffic_class.set(one.traffic_class)
+        return Response(await dry_runs.run(notification, key, request.user, usage), status_code=200)
+    accepted = await acceptance.accept(one)
     return Response(accepted.response, status_code=202, headers=accepted_headers(accepted))
 
 

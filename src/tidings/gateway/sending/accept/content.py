@@ -92,7 +92,7 @@ class ContentChecks:
         email = email or (
             ResolvedEmailOptions()
             if request.email is None
-            else resolve_email_options(request.email, channels, caller.owner)
+            else resolve_email_options(request.email, channels)
         )
         _check_fields(request, channels)
         if request.template_id is None:

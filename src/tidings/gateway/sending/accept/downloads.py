@@ -19,10 +19,11 @@ from msgspec.structs import replace
 from tidings.contracts.email import MAX_FILE_BYTES, Attachment, EmailOptions, EmailParts
 from tidings.contracts.notifications import NewNotification
 from tidings.gateway.notifications.storage.attachments import AttachmentFile, AttachmentStore
+from tidings.gateway.sending.accept.email_options import ANY_BYTES
 from tidings.kit.concurrency.background import TaskSet, stop_supervised
 from tidings.kit.concurrency.fair_queuing import FairSemaphore, current_traffic_class
-from tidings.kit.concurrency.memory_shares import MAX_DOWNLOADS_BYTES
 from tidings.kit.errors import ContentTooLarge, FieldFault, ProblemError, Unavailable, invalid_field
+from tidings.kit.ids import new_id
 from tidings.kit.security.downloads import DOWNLOAD_SECONDS, FailedDownload, download_file, refuse_page
 from tidings.kit.security.outbound import ForbiddenAddress, Outbound, TooLarge, checked_url, open_outbound
 from tidings.kit.telemetry.failures import CallKind
@@ -31,7 +32,7 @@ MAX_DOWNLOADS: Final = 100
 """Downloads at the same time, for each priority."""
 MAX_DOWNLOADS_OF_REQUEST: Final = 50
 """The share of one HTTP request, so that a batch with a slow server leaves room for other requests."""
-MAX_LARGE_MEBIBYTES: Final = MAX_DOWNLOADS_BYTES // 2**20
+MAX_LARGE_MEBIBYTES: Final = 20
 """The memory for downloads of more than `LARGE_BYTES`, for each priority. Storing a file needs it thrice."""
 LARGE_BYTES: Final = 256 * 1024
 MAX_STORED_URL_CHARS: Final = 2_000
@@ -145,9 +146,7 @@ class Downloader:
         self.check_links(parts)
         is_first = (owner, key) not in self._by_request
         downloads = self._by_request.setdefault((owner, key), downloads)
-        started = {
-            one.url: self._start_download(one.url, downloads, owner) for one in parts.attachments if one.url
-        }
+        started = {one.url: self._start_download(one.url, downloads) for one in parts.attachments if one.url}
         try:
             if started:
                 await asyncio.wait(started.values())  # unlike `gather`, this cancels no shared download
@@ -163,14 +162,14 @@ class Downloader:
     async def close(self) -> None:
         await stop_supervised(*self._tasks)
 
-    def _start_download(self, url: str, downloads: Downloads, owner: str) -> asyncio.Task[_Outcome]:
+    def _start_download(self, url: str, downloads: Downloads) -> asyncio.Task[_Outcome]:
         if url not in downloads.by_url:
             downloads.deadline = downloads.deadline or asyncio.get_running_loop().time() + DOWNLOAD_SECONDS
-            downloads.by_url[url] = asyncio.create_task(self._take_file(url, downloads, owner))
+            downloads.by_url[url] = asyncio.create_task(self._take_file(url, downloads))
             self._tasks.keep_until_done(downloads.by_url[url])
         return downloads.by_url[url]
 
-    async def _take_file(self, url: str, downloads: Downloads, owner: str) -> _Outcome:
+    async def _take_file(self, url: str, downloads: Downloads) -> _Outcome:
         """Download and store one file. Its slots stand for its memory, so they last until it is stored."""
         slots = self._slots.setdefault(current_traffic_class.get().rank, _Slots())
         is_large = False
@@ -194,7 +193,8 @@ class Downloader:
                 _DOWNLOADS.succeeded()
                 if not found.content:
                     return FailedDownload("its server responded with an empty file")
-                file = AttachmentFile.of_owner(owner, found.content)
+                # Several attachments can share the file, so only their messages have its names.
+                file = AttachmentFile(new_id(), "", ANY_BYTES, None, found.content)
                 await self._store.add_unused(file)
                 return _StoredFile(file.id, len(found.content), found.page_types)
         except TimeoutError:

@@ -12,6 +12,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.email import MAX_FILE_BYTES, Attachment, EmailOptions, EmailParts, NewAttachment
 from tidings.gateway.notifications.storage.attachments import AttachmentFile
 from tidings.kit.errors import ContentTooLarge, FieldFault, invalid_fields
+from tidings.kit.ids import new_id
 from tidings.kit.mail.addresses import (
     NamedAddress,
     ascii_address,
@@ -62,10 +63,8 @@ class ResolvedEmailOptions(msgspec.Struct, frozen=True):
     files: tuple[AttachmentFile, ...] = ()
 
 
-def resolve_email_options(
-    options: EmailOptions, channels: Collection[Channel], owner: str
-) -> ResolvedEmailOptions:
-    """Validate the email options of `owner`'s request for these channels, and separate the files from them.
+def resolve_email_options(options: EmailOptions, channels: Collection[Channel]) -> ResolvedEmailOptions:
+    """Validate the email options of a request for these channels, and separate the files from the rest.
 
     Raises:
         Unprocessable: options are not valid, or no channel is email.
@@ -80,7 +79,7 @@ def resolve_email_options(
     faults = list(_find_invalid_fields(options))
     if faults:
         raise invalid_fields(faults)
-    return _split_parts_and_files(options, owner)
+    return _split_parts_and_files(options)
 
 
 def keep_only_sender(options: EmailOptions | None) -> ResolvedEmailOptions:
@@ -186,8 +185,8 @@ def _read_from(text: str, from_name: str | None) -> NamedAddress:
     return NamedAddress(author.name or from_name or "", author.address)
 
 
-def _split_parts_and_files(options: EmailOptions, owner: str) -> ResolvedEmailOptions:
-    pairs = [_split_attachment(one, owner) for one in options.attachments]
+def _split_parts_and_files(options: EmailOptions) -> ResolvedEmailOptions:
+    pairs = [_split_attachment(one) for one in options.attachments]
     given = [options.reply_to] if isinstance(options.reply_to, str) else options.reply_to or []
     replies = list(dict.fromkeys(map(normal_mailbox, given)))
     from_name = options.from_name or None
@@ -213,7 +212,7 @@ def _split_parts_and_files(options: EmailOptions, owner: str) -> ResolvedEmailOp
     return ResolvedEmailOptions(parts, tuple(kept for _, kept in pairs if kept is not None))
 
 
-def _split_attachment(one: NewAttachment, owner: str) -> tuple[Attachment, AttachmentFile | None]:
+def _split_attachment(one: NewAttachment) -> tuple[Attachment, AttachmentFile | None]:
     """The reference to a file in the broker's message, and the file itself if the request contains it."""
     reference = Attachment(
         filename=one.filename,
@@ -223,7 +222,7 @@ def _split_attachment(one: NewAttachment, owner: str) -> tuple[Attachment, Attac
     )
     if one.content is None:
         return reference, None
-    kept = AttachmentFile.of_owner(owner, one.content)
+    kept = AttachmentFile(new_id(), one.filename, reference.content_type, one.content_id, one.content)
     return msgspec.structs.replace(reference, id=kept.id, size=len(kept.content)), kept
 
 

@@ -26,10 +26,9 @@ from tidings.gateway.sending.accept.acceptance import Acceptance, Outcome, Reque
 from tidings.gateway.sending.accept.api import PATH, SCOPE, accepted_headers
 from tidings.gateway.sending.accept.downloads import has_links
 from tidings.gateway.sending.accept.reading import BaseNotification
-from tidings.gateway.sending.accept.shedding import MAX_REQUESTS, Admission, LoadShedder
 from tidings.kit.concurrency.background import TaskSet
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.errors import Overloaded, ProblemError
+from tidings.kit.errors import ProblemError
 from tidings.kit.http.fast_path import FastPathRequest, FastPathResponse, fall_back, respond_to
 from tidings.kit.http.json_bodies import decode_json, read_as
 from tidings.kit.http.problems import render_problem
@@ -37,9 +36,9 @@ from tidings.kit.security.auth import Authenticator, Principal
 from tidings.kit.telemetry.logs import set_log_ids
 
 MAX_BYTES: Final = 64 * 1024
-MAX_GROUP_SIZE: Final = MAX_REQUESTS
-"""The maximum size of a group, all of whose requests begin together. Groups follow each other, so if the
-database hangs, callers wait for the time limit of each group before theirs."""
+MAX_GROUP_SIZE: Final = 500
+"""The maximum size of a group. Groups follow each other, so if the database hangs, callers wait for the time
+limit of each group before theirs."""
 BUSY_GROUP: Final = 8
 GATHER_SECONDS: Final = 0.01
 """After a group with `BUSY_GROUP` look-ups or more, the longest wait for the same callers to return."""
@@ -48,22 +47,13 @@ MAX_QUEUES: Final = 500
 _UNSUPPORTED_HEADERS = frozenset({b"idempotency-key", b"transfer-encoding", b"expect"})
 _HOST = re.compile(rb"[\w.:\[\]-]+")
 
-type _Queued = tuple[Submission, FastPathRequest, Admission]
-
 
 class AcceptFastPath:
     """Handles simple requests to notify without the web framework, exactly as `send_notification` would."""
 
-    def __init__(
-        self,
-        authenticator: Authenticator,
-        acceptor: RequestAcceptor,
-        shedder: LoadShedder,
-        limits: CallerLimits,
-    ) -> None:
+    def __init__(self, authenticator: Authenticator, acceptor: RequestAcceptor, limits: CallerLimits) -> None:
         self._authenticator = authenticator
         self._acceptor = acceptor
-        self._shedder = shedder
         self._limits = limits
         self._admitting = TaskSet()
         self._queue_of = lru_cache(MAX_QUEUES)(
@@ -105,38 +95,17 @@ class AcceptFastPath:
             for one in requests:
                 if caller and (submission := self._parse_submission(one, caller)):
                     one.scope["path_template"] = PATH
-                    self._enqueue_or_refuse(submission, one)
+                    self._queue_of(caller.owner, submission.request.priority).add((submission, one))
                 else:
                     one.leave_to_application()
         except Exception as error:  # noqa: BLE001 - each request gets a response
             fall_back(requests, error)
 
-    def _enqueue_or_refuse(self, submission: Submission, request: FastPathRequest) -> None:
-        """Queue a request, unless its traffic class is overloaded. A refusal does not wait for Redis."""
-        try:
-            admission = self._shedder.admit(submission.traffic_class, submission.named_recipients)
-        except Overloaded as error:
-            respond_to({request: _error_response(request, error, submission.usage)})
-            return
-        request.on_close = partial(self._shedder.release, admission)
-        queue = self._queue_of(submission.caller.owner, submission.request.priority)
-        queue.add((submission, request, admission))
-
-    async def _begin_or_refuse(self, group: Sequence[_Queued]) -> dict[Submission, FastPathRequest]:
-        """Wait until the queued requests can be worked on. Returns those that were not refused instead."""
-        begun = {}
-        for submission, request, admission in group:
-            try:
-                await self._shedder.begin(admission)
-            except Overloaded as error:
-                respond_to({request: _error_response(request, error, submission.usage)})
-            else:
-                begun[submission] = request
-        return begun
-
-    async def _accept_group(self, owner: str, priority: Priority, group: list[_Queued]) -> Sequence[None]:
+    async def _accept_group(
+        self, owner: str, priority: Priority, group: list[tuple[Submission, FastPathRequest]]
+    ) -> Sequence[None]:
         """Accept the queued requests of one API key and priority together, and write their responses."""
-        arrived = await self._begin_or_refuse(group)
+        arrived = dict(group)
 
         async def respond(outcomes: Mapping[Submission, Outcome]) -> None:
             responses = {}
@@ -154,9 +123,9 @@ class AcceptFastPath:
             respond_to(responses)
 
         try:
-            waited = await self._acceptor.accept_and_respond(list(arrived), respond) if arrived else 0
+            waited = await self._acceptor.accept_and_respond(list(arrived), respond)
             if waited >= BUSY_GROUP and priority is not Priority.CRITICAL:
-                await self._queue_of(owner, priority).wait_for_items(len(arrived), GATHER_SECONDS)
+                await self._queue_of(owner, priority).wait_for_items(len(group), GATHER_SECONDS)
         except Exception as error:  # noqa: BLE001 - each request gets a response
             fall_back(arrived.values(), error)
         return [None] * len(group)

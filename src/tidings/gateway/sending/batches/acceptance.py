@@ -200,7 +200,7 @@ async def accept_all_or_nothing(
         await acceptor.reopen_replaced(submissions)
         _raise_first_error(acceptor, submissions)
         if new := [one for one in submissions if one.is_pending]:
-            _share_email_options(batch.email, new, caller.owner)
+            _share_email_options(batch.email, new)
             with acceptor.new_quota() as quota:
                 downloads = Downloads()
                 budget = TrialBudget()
@@ -230,10 +230,10 @@ def _read_submissions(batch: Batch, caller: Principal, usage: RateLimitUsage) ->
     return submissions
 
 
-def _share_email_options(email: EmailOptions | None, submissions: Sequence[Submission], owner: str) -> None:
+def _share_email_options(email: EmailOptions | None, submissions: Sequence[Submission]) -> None:
     """Validate a batch's default `email` options once, for all notifications that use them unchanged.
 
-    These notifications share the result, so that the attachments are hashed only once. Those that change
+    These notifications share the result, so that the attachments are stored only once. Those that change
     other options share its attachments.
     """
     if email is None:
@@ -241,7 +241,7 @@ def _share_email_options(email: EmailOptions | None, submissions: Sequence[Submi
     shared = None
     if sharing := [one for one in submissions if one.request.email is email]:
         shared = resolve_email_options(
-            email, set.intersection(*(set(one.request.channels or Channel) for one in sharing)), owner
+            email, set.intersection(*(set(one.request.channels or Channel) for one in sharing))
         )
         for one in sharing:
             one.shared_email = shared
@@ -249,15 +249,13 @@ def _share_email_options(email: EmailOptions | None, submissions: Sequence[Submi
         own = one.request.email
         if one.unmerged and own and own.attachments and own.attachments is email.attachments:
             with suppress(ProblemError):  # resolving the notification finds the same error, as its own
-                shared = shared or resolve_email_options(own, [Channel.EMAIL], owner)
-                one.shared_email = _resolve_with_files(own, shared, owner)
+                shared = shared or resolve_email_options(own, [Channel.EMAIL])
+                one.shared_email = _resolve_with_files(own, shared)
 
 
-def _resolve_with_files(
-    options: EmailOptions, shared: ResolvedEmailOptions, owner: str
-) -> ResolvedEmailOptions:
+def _resolve_with_files(options: EmailOptions, shared: ResolvedEmailOptions) -> ResolvedEmailOptions:
     """Validate email options whose attachments are those of `shared`."""
-    parts = resolve_email_options(replace(options, attachments=[]), [Channel.EMAIL], owner).parts
+    parts = resolve_email_options(replace(options, attachments=[]), [Channel.EMAIL]).parts
     return replace(
         shared, parts=parts and shared.parts and replace(parts, attachments=shared.parts.attachments)
     )

@@ -13,7 +13,6 @@ from tidings.gateway.access.idempotency.middleware import OWN_IDEMPOTENCY, read_
 from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.gateway.sending.accept.acceptance import RequestAcceptor
 from tidings.gateway.sending.accept.api import BUSY, MAX_BODY_BYTES, estimate_memory
-from tidings.gateway.sending.accept.shedding import LoadShedder
 from tidings.gateway.sending.batches import examples
 from tidings.gateway.sending.batches.acceptance import (
     accept_all_or_nothing,
@@ -83,7 +82,6 @@ async def send_batch(
     dry_batches: NamedDependency[BatchDryRunner],
     idempotency_key: BatchKey = None,
     *,
-    shedder: NamedDependency[LoadShedder],
     dry_run: DryRunFlag = False,
 ) -> Response[BatchAnswer] | Response[DryBatch]:
     """Accepts or rejects each notification separately, as if you had sent it alone.
@@ -96,15 +94,13 @@ async def send_batch(
     again.
     """
     batch = await read_batch(data, None if idempotency_key is None else read_key(idempotency_key))
-    traffic_class = batch.traffic_class_of(request.user)
-    current_traffic_class.set(traffic_class)
+    current_traffic_class.set(batch.traffic_class_of(request.user))
     usage = usage_of(request)
-    async with shedder.admitting(traffic_class, len(batch.items)):
-        if dry_run or is_dry_run(request):
-            return Response(await dry_batches.run(batch, request.user, usage), status_code=200)
-        size = len(await request.body())
-        accept = accept_all_or_nothing if batch.all_or_nothing else accept_batch
-        outcomes = await accept(acceptance, batch, request.user, usage, size=size)
+    if dry_run or is_dry_run(request):
+        return Response(await dry_batches.run(batch, request.user, usage), status_code=200)
+    size = len(await request.body())
+    accept = accept_all_or_nothing if batch.all_or_nothing else accept_batch
+    outcomes = await accept(acceptance, batch, request.user, usage, size=size)
     return Response(build_batch_response(outcomes), status_code=202, headers=build_batch_headers(outcomes))
 
 

@@ -149,8 +149,8 @@ async def edit_dead_letter(
     operation_class=example_of(request=examples.NEW_REPLAY, response_body=examples.REPLAYED),
     errors={
         403: SENDER_NOT_ALLOWED,
-        409: "`already_replayed`, `already_sent`, `already_cancelled`, `address_suppressed`, "
-        f"`dead_letter_changed`, {RESEND_CONFLICTS}",
+        409: "`already_replayed`, `already_sent`, `already_cancelled`, `dead_letter_changed`, "
+        f"{RESEND_CONFLICTS}",
         422: UNDELIVERABLE,
         503: "`database_unavailable`, `templates_unavailable` or `users_unavailable`",
     },

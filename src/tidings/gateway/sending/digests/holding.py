@@ -99,7 +99,7 @@ class DigestScheduler:
         self._users = users
         self._templates = templates
         self._fresh_until = 0.0
-        self._refreshing: asyncio.Task[None] | None = None
+        self._refreshing = asyncio.Lock()
         self._shown_by_version: dict[int, Mapping[Channel, frozenset[str]]] = {}
 
     async def policy_for_request(
@@ -153,19 +153,16 @@ class DigestScheduler:
         return self._shown_by_version[template.version]
 
     async def _refresh_categories(self) -> None:
-        # Requests share a task, because a lock would let only one of them go on in each loop iteration.
-        if self._refreshing is None or self._refreshing.done():
-            self._refreshing = asyncio.create_task(self._fetch_categories())
-        await asyncio.shield(self._refreshing)
-
-    async def _fetch_categories(self) -> None:
-        try:
-            async with asyncio.timeout(REFRESH_TIMEOUT):
-                await self._users.contacts([])  # each response has the categories
-        except RemoteUnavailable, RemoteProblem, TimeoutError:
-            self._fresh_until = monotonic() + COOLDOWN_SECONDS
-        else:
-            self._fresh_until = monotonic() + LEASE_SECONDS
+        async with self._refreshing:
+            if monotonic() < self._fresh_until:
+                return
+            try:
+                async with asyncio.timeout(REFRESH_TIMEOUT):
+                    await self._users.contacts([])  # each response has the categories
+            except RemoteUnavailable, RemoteProblem, TimeoutError:
+                self._fresh_until = monotonic() + COOLDOWN_SECONDS
+            else:
+                self._fresh_until = monotonic() + LEASE_SECONDS
 
     async def _fetch_uncached_category(self, category_id: str) -> Category | None:
         if category_id != GENERAL_CATEGORY:

@@ -1,4 +1,4 @@
-"""The HTTP side of `tidings providers verify` and "Try now". `/schema` leaves it out: only we use it."""
+"""The HTTP side of `tidings providers verify`. Only that command uses it, so `/schema` leaves it out."""
 
 from typing import Any
 
@@ -12,7 +12,6 @@ from tidings.contracts.scopes import Scope
 from tidings.contracts.webhook_records import WebhookRecord
 from tidings.gateway.sending.provider_tests.client import ProviderInspector
 from tidings.gateway.sending.provider_tests.sender import ProviderTestSender
-from tidings.kit.diagnosis.findings import Finding
 from tidings.kit.errors import Forbidden
 from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, requires
@@ -53,22 +52,3 @@ async def list_webhook_requests(
 ) -> list[WebhookRecord]:
     """Lists the latest requests to a provider's webhook, with their results."""
     return await inspector.list_webhook_requests(channel, name)
-
-
-@routes.post(
-    "/{channel:str}/{name:str}/tries",
-    status_code=200,
-    guards=[requires(Scope.DEAD_LETTERS_WRITE), _only_live_keys],
-)
-async def try_provider(
-    *,
-    channel: FromPath[str],
-    name: FromPath[str],
-    request: AuthenticatedRequest,
-    inspector: NamedDependency[ProviderInspector],
-    test_sender: NamedDependency[ProviderTestSender],
-) -> Finding:
-    """Ends the pauses that follow a provider's failures, and logs in to it."""
-    login = await inspector.try_now(channel, name)
-    await test_sender.store.record_try(channel, name, actor=request.user.owner)
-    return login

@@ -15,8 +15,3 @@ class ProviderTestStore(SqlStore):
         async with self._database.transaction() as connection:
             await add_notifications(connection, [row])
             await audit(connection, row.owner, "provider.tested", provider, detail)
-
-    async def record_try(self, channel: str, provider: str, *, actor: str) -> None:
-        """Write to the audit log that a provider's pauses were ended."""
-        async with self._database.transaction() as connection:
-            await audit(connection, actor, "provider.tried", provider, {"channel": channel})

@@ -17,7 +17,7 @@ from tidings.contracts.dead_letters import DeadLetterEdits
 from tidings.contracts.expiry import expiring_at
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.users import Contact
-from tidings.contracts.users.consent import SECURITY, find_suppression
+from tidings.contracts.users.consent import SECURITY
 from tidings.gateway.notifications.storage.attachments import share_files
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
@@ -99,12 +99,6 @@ class ResendPreparer:
         message = await revalidate_message(
             self.resolver, message, version=message.template_version, key_senders=senders, fresh=fresh
         )
-        return await self.direct_message(message, original, to_current=to_current), claim
-
-    async def direct_message(
-        self, message: DeliveryMessage, original: OriginalMessage, *, to_current: bool | None
-    ) -> DeliveryMessage:
-        """Set the address of a message that sends the `original` again. This is part of `prepare_message`."""
         finder = self.resolver.recipients
         is_secret = await self._is_secret(message, is_own=original.is_own)
         if message.follows_account:  # its last attempt may have gone to a later address than the named one
@@ -116,35 +110,16 @@ class ResendPreparer:
         )
         if to_current is None:
             await self._reject_changed_address(message, is_secret=is_secret)
-        return message
-
-    async def is_suppressed(self, message: DeliveryMessage) -> bool:
-        """Whether the suppression list would stop a directed message now.
-
-        Raises:
-            Unavailable: the user service or the template service is not responding.
-        """
-        finder = self.resolver.recipients
-        entries = await finder.find_suppression_terms(message.user_id, message.channel, message.address)
-        if not entries:
-            return False
-        category_id = await self._find_category_id(message)
-        if message.is_digest:
-            category_id = message.variables.get("category", category_id)
-        category = await finder.find_category(category_id) if category_id else None
-        return find_suppression(entries, category) is not None
-
-    async def _find_category_id(self, message: DeliveryMessage) -> str | None:
-        if message.content is not None:
-            return message.content.category
-        template = await self.resolver.templates.fetch_version(message.template_id, message.template_version)
-        return None if template is None else template.category
+        return message, claim
 
     async def _is_secret(self, message: DeliveryMessage, *, is_own: bool) -> bool:
         """Whether it has secret values, or is another key's in `security`, where any value can be a link."""
         if message.secrets or is_own:
             return bool(message.secrets)
-        return await self._find_category_id(message) == SECURITY.id
+        if message.content is not None:
+            return message.content.category == SECURITY.id
+        template = await self.resolver.templates.fetch_version(message.template_id, message.template_version)
+        return template is not None and template.category == SECURITY.id
 
     async def _reject_changed_address(self, message: DeliveryMessage, *, is_secret: bool) -> None:
         """Only the caller knows whether the original's address was a mistake, or was meant."""

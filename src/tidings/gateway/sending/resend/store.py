@@ -19,7 +19,6 @@ from tidings.gateway.sending.broadcasts.corrections.repeating import Repeat, loc
 from tidings.gateway.sending.resend.preparer import add_repeats
 from tidings.kit.audit.store import record as audit
 from tidings.kit.errors import Conflict
-from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.stores import SqlStore
 from tidings.kit.security.auth import Principal
 
@@ -61,19 +60,17 @@ class ResendStore(SqlStore):
         """Whether the reader may read the text of a notification."""
         return bool(await find_readable(self._database, reader, [notification_id]))
 
-    async def repeat(self, repeat: Repeat, *, actor: str, newest_seen: UUID | None) -> NewRow | None:
+    async def repeat(self, repeat: Repeat, *, actor: str) -> NewRow | None:
         """Commit a repeat; None if one of its files was deleted.
 
         Raises:
-            Conflict: its broadcast rejects it, or its original has a newer repeat than `newest_seen`.
+            Conflict: its broadcast rejects it.
         """
         made = repeat.row.message.notification_id
         async with self._database.transaction(timeout=ATTACHMENTS_TIMEOUT) as connection:
             if not await has_all_files(connection, repeat.row.message):
                 return None
             await lock_broadcasts_and_originals(connection, [repeat])
-            if newest_seen is not None:
-                await _reject_unseen_repeat(connection, repeat, newest_seen)
             (row,) = await add_repeats(connection, [repeat])
             if isinstance(row, Conflict):
                 raise row
@@ -85,17 +82,6 @@ class ResendStore(SqlStore):
         return row
 
 
-async def _reject_unseen_repeat(connection: Connection, repeat: Repeat, newest_seen: UUID) -> None:
-    # Of two requests at the same time, the second waits here, and then finds the repeat of the first.
-    await connection.execute(_LOCK_ORIGINAL, repeat.row.replay_of)
-    newest = await connection.fetchval(_NEWEST_REPEAT, repeat.row.replay_of)
-    if newest not in {None, newest_seen}:
-        text = f"The notification was sent again meanwhile, as {newest}. To send it anyway, set `again`"
-        raise Conflict(text, code="already_sent")
-
-
-_LOCK_ORIGINAL = "select from notifications where id = $1 for no key update"
-_NEWEST_REPEAT = "select id from repeats_of($1) order by id desc limit 1"
 _READ = f"""
 select {WHOLE_MESSAGE.format(row="n")} as message, owner, status, redacted_at,
     broadcast_of(id) as broadcast_id, {RECIPIENT.format(row="n")} ->> 'address' as address

@@ -48,8 +48,8 @@ async def mark_replayed(old: DatabaseReader, database: Database) -> int:
 async def stop_broadcasts(old: DatabaseReader, database: Database) -> int:
     """Stop the broadcasts that have finished or were stopped in the old database; returns how many.
 
-    A broadcast that was retried after the backup is stopped too, because its failures are outdated. A replay
-    of their dead letters would send them twice.
+    A broadcast that was retried after the backup is stopped too, because its failures are outdated. Another
+    retry or a replay would send them twice.
     """
     states = BroadcastStates(database, await open_recorder(database))
     [(entry_ids, subjects)] = await old.fetch(_RETRIES)

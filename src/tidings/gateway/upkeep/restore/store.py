@@ -56,17 +56,13 @@ class HeldWork:
 
 
 async def hold_work(database: Database) -> HeldWork:
-    """Pause ongoing broadcasts and overdue schedules, and cancel replay jobs. Repeating this is harmless.
-
-    None of the broadcasts that exist now can be retried afterwards.
-    """
+    """Pause ongoing broadcasts and overdue schedules, and cancel replay jobs. Repeating this is harmless."""
     replays = [row["id"] for row in await database.fetch(_RUNNING_REPLAYS)]
     for job_id in replays:
         await ReplayStore(database).cancel(job_id, actor=ACTOR)
     recorder = await open_recorder(database)
     async with database.transaction() as connection:
         await BroadcastStates(database, recorder).pause_all(connection, BECAUSE, actor=ACTOR)
-        await connection.execute(_MARK_RESTORED)
         await pause_overdue(connection, BECAUSE, actor=ACTOR)
         gateway_runs = await connection.fetchval(_GATEWAY_RUNS)
     # Workers may be sending them if a gateway runs. It cancels them itself, through the delivery ledger.
@@ -196,7 +192,6 @@ where id = any(array(select id from notifications where {WITH_BROKER} order by i
 _WAITS_FOR_REQUEUE = (
     f"select exists (select from notifications where {WITH_BROKER} and expected_at = 'infinity')"
 )
-_MARK_RESTORED = "update broadcasts set is_restored = true where not is_restored"
 _LAST_RESTORE = "select id from audit_log where action = 'backup.restored' order by id desc limit 1"
 _OVERDUE = "select count(*) from notifications where status = 'scheduled' and dispatch_at <= now()"
 _NEWEST = "select accepted_at from notifications order by id desc limit 1"

@@ -52,26 +52,24 @@ delete from events where notification_id = any($1::uuid[]) and notification_id b
 """
 _DELETE = "delete from notifications where id = any($1::uuid[]) and id between $2 and $3"
 _REMOVE = "delete from {table} where {key} = any(array({chosen})) returning 1"
-_WITHOUT_ID = {"attachment_uses", "past_removals", "broadcast_recipients", "cancelled_keys"}
+_WITHOUT_ID = {"past_removals", "broadcast_recipients", "cancelled_keys"}
 
-# The files of deleted notifications stay while a dead letter may still need them. A broadcast's uses have its
-# id in place of that of a notification. A trigger deletes each file with its last use.
-_ATTACHMENT_USES = """
-select ctid from attachment_uses u
-where notification_id < $1
-    and not exists (select from notifications n where n.id = u.notification_id and n.id < $1)
-    and not exists (select from dead_letters d where d.notification_id = u.notification_id)
-    and not exists (select from broadcasts b where b.id = u.notification_id)
-limit $2 for update skip locked
-"""
-# A file from before 2.0 may have no recorded use.
+# The files of deleted notifications stay while a dead letter may still need them.
+# The files of a broadcast have its id in place of that of a notification.
 _ATTACHMENTS = """
 select id from attachments a
 where notification_id < $1
     and not exists (select from notifications n where n.id = a.notification_id and n.id < $1)
     and not exists (select from dead_letters d where d.notification_id = a.notification_id)
     and not exists (select from broadcasts b where b.id = a.notification_id)
-    and not exists (select from attachment_uses u where u.attachment_id = a.id)
+    and not exists (
+        select from attachment_uses u join notifications n on n.id = u.notification_id
+        where u.attachment_id = a.id
+    )
+    and not exists (
+        select from attachment_uses u join dead_letters d using (notification_id)
+        where u.attachment_id = a.id
+    )
 limit $2 for update skip locked
 """
 _DEAD_LETTERS = """
@@ -114,7 +112,6 @@ _CANCELLED_KEYS = """
 select ctid from cancelled_keys where cancelled_at < $1 limit $2 for update skip locked
 """
 _BY_ID = {
-    "attachment_uses": _ATTACHMENT_USES,
     "attachments": _ATTACHMENTS,
     "dead_letters": _DEAD_LETTERS,
     "past_removals": _PAST_REMOVALS,

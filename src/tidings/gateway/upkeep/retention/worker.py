@@ -83,12 +83,7 @@ class RetentionWorker:
             tables = ("broadcasts", "dead_letters", "replay_jobs", "past_removals", "schedules")
             steps += [self._removal_step(table, oldest) for table in tables]
             # Each search would otherwise pass all files of the week that is not old enough yet.
-            monday = Week.of(oldest).monday
-            for table in ("attachment_uses", "attachments"):
-                remove = partial(self._retention.remove, table)
-                steps.append(
-                    partial(_run_batches, REMOVED.labels("attachments"), remove, monday, FILES_BATCH)
-                )
+            steps.append(self._removal_step("attachments", Week.of(oldest).monday, FILES_BATCH))
         steps.append(self._removal_step("cancelled_keys", now() - CANCELS_KEPT))
         for counts in (self._outcomes, self._results):
             steps.append(partial(_run_batches, REMOVED.labels("counts"), counts.remove, now() - COUNTS_KEPT))

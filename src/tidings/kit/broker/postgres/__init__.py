@@ -1,1 +1,1 @@
-"""The broker on PostgreSQL (15 to 19): one table, SKIP LOCKED, leases, LISTEN and NOTIFY."""
+"""The broker on PostgreSQL (15 to 18): one table, SKIP LOCKED, leases, LISTEN and NOTIFY."""

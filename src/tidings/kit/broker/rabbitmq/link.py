@@ -28,7 +28,6 @@ from tidings.kit.broker.rabbitmq.marks import RabbitMarks
 from tidings.kit.broker.rabbitmq.topology import Layout, declare
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.installation.guard import Marks, NotAdmitted, SharedService, current_guard
-from tidings.kit.tls import verify_like_openssl
 
 log = structlog.get_logger(__name__)
 
@@ -152,11 +151,7 @@ class _AbortableTransport(TransportFactory):
     _writer: asyncio.StreamWriter | None = None
 
     async def create(self, url: URL, **options: Any) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:  # noqa: ANN401 - as the library has it
-        factory: TransportFactory = TCPTransportFactory()
-        if url.scheme == "amqps":
-            factory = TLSTransportFactory()
-            # The provider reads the files that the URL names, and keeps its context for the factory.
-            verify_like_openssl(await options["ssl_context_provider"].get_context())
+        factory = TLSTransportFactory() if url.scheme == "amqps" else TCPTransportFactory()
         reader, self._writer = await factory.create(url, **options)
         return reader, self._writer
 
@@ -165,8 +160,8 @@ class _AbortableTransport(TransportFactory):
             self._writer.transport.abort()
 
 
-class RabbitConnection(aio_pika.Connection):
-    """A RabbitMQ connection that follows our rule for certificates, and closes itself if connecting fails.
+class _Connection(aio_pika.Connection):
+    """A RabbitMQ connection that closes itself if connecting fails.
 
     aio-pika would leave that clean-up to the garbage collector.
     """
@@ -266,7 +261,7 @@ async def _open_connection(url: str, name: str) -> AbstractConnection:
             url,
             heartbeat=_HEARTBEAT,
             client_properties={"connection_name": name},
-            connection_class=RabbitConnection,
+            connection_class=_Connection,
         )
     except (AuthenticationError, ProbableAuthenticationError) as error:
         raise BrokerUnavailable(

@@ -5,13 +5,10 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import Token
-from functools import cache
-from ssl import SSLContext
 from threading import Thread
 from time import monotonic
-from typing import Any, Self, override
+from typing import Self
 
-import requests
 import structlog
 from opentelemetry import trace
 from opentelemetry.context import Context
@@ -19,12 +16,10 @@ from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExport
 from opentelemetry.sdk.resources import OTELResourceDetector, Resource
 from opentelemetry.sdk.trace import SpanProcessor, TracerProvider
 from opentelemetry.sdk.trace.export import BatchSpanProcessor
-from requests.adapters import HTTPAdapter
 
 import tidings
 from tidings.kit.telemetry.logs import TRACEPARENT, current_service, current_span
 from tidings.kit.telemetry.tracing.spans import Attributes, SpanKind, TraceSpan, tracing
-from tidings.kit.tls import create_client_context
 
 FLUSH_TIMEOUT = 2.0
 """How long the end of a process may wait until the collector has accepted the last spans."""
@@ -45,7 +40,7 @@ def open_recorder(service: str) -> Iterator[None]:
     """
     for name in _NOISY_LOGGERS:
         logging.getLogger(name).addFilter(_LogRateLimiter())
-    processor = BatchSpanProcessor(OTLPSpanExporter(session=_create_session()))
+    processor = BatchSpanProcessor(OTLPSpanExporter())
     tracing.begin = _Recorder(service, processor)
     log.info("tracing_on")
     try:
@@ -56,29 +51,6 @@ def open_recorder(service: str) -> Iterator[None]:
         flush = Thread(target=processor.shutdown, daemon=True)
         flush.start()
         flush.join(FLUSH_TIMEOUT)
-
-
-def _create_session() -> requests.Session:
-    session = requests.Session()
-    session.mount("https://", _CollectorAdapter())
-    return session
-
-
-class _CollectorAdapter(HTTPAdapter):
-    """Verifies the collector's certificate like that of any other server."""
-
-    @override
-    def build_connection_pool_key_attributes(
-        self, request: requests.PreparedRequest, verify: bool | str, cert: str | tuple[str, str] | None = None
-    ) -> tuple[dict[str, Any], dict[str, Any]]:
-        host, pool = super().build_connection_pool_key_attributes(request, verify, cert)
-        return host, pool | {"ssl_context": _load_tls_context(pool.get("ca_certs"))}
-
-
-@cache
-def _load_tls_context(ca_file: str | None) -> SSLContext:
-    """One context for the file in `OTEL_EXPORTER_OTLP_CERTIFICATE`. A new one would need a new connection."""
-    return create_client_context(ca_file=ca_file)
 
 
 class _Recorder:

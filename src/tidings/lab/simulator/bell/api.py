@@ -15,7 +15,6 @@ from tidings.kit.errors import Unavailable
 from tidings.kit.http.public_files import JAVASCRIPT
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
-from tidings.kit.tls import https_context
 from tidings.lab.simulator.settings import SimulatorSettings
 
 PERSON = {"external_id": "demo", "email": "ada@example.com"}
@@ -82,9 +81,7 @@ async def _post_to_gateway(settings: SimulatorSettings, path: str, body: dict[st
     url = settings.gateway_url.rstrip("/") + path
     headers = {"Authorization": f"Bearer {settings.demo_api_key}"}
     try:
-        async with aiohttp.request(
-            "POST", url, json=body, headers=headers, timeout=TIMEOUT, ssl=https_context()
-        ) as answer:
+        async with aiohttp.request("POST", url, json=body, headers=headers, timeout=TIMEOUT) as answer:
             sent = {**_HEADERS, "Content-Type": answer.headers.get("Content-Type", "")}
             return Response(await answer.read(), status_code=answer.status, headers=sent)
     except (aiohttp.ClientError, TimeoutError, OSError) as error:

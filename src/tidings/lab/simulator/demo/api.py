@@ -10,7 +10,6 @@ from litestar.di import NamedDependency
 from litestar.handlers import HTTPRouteHandler
 
 from tidings.kit.errors import Unavailable
-from tidings.kit.tls import https_context
 
 TIMEOUT = 5
 JAVASCRIPT = "text/javascript"
@@ -59,9 +58,8 @@ def _build_proxy_route(name: str) -> HTTPRouteHandler:
             message = "The demo needs the push service: set TIDINGS_SIMULATOR_PUSH_URL, such as http://127.0.0.1:8004"
             raise Unavailable(message, code="push_unavailable")
         url = f"{push_service.url.rstrip('/')}/webpush/{name}"
-        timeout = aiohttp.ClientTimeout(total=TIMEOUT)
         try:
-            async with aiohttp.request("GET", url, timeout=timeout, ssl=https_context()) as answer:
+            async with aiohttp.request("GET", url, timeout=aiohttp.ClientTimeout(total=TIMEOUT)) as answer:
                 headers = {**_HEADERS, "Content-Type": answer.headers.get("Content-Type", "")}
                 return Response(await answer.read(), status_code=answer.status, headers=headers)
         except (aiohttp.ClientError, TimeoutError, OSError) as error:

@@ -13,7 +13,6 @@ import aiohttp
 import msgspec
 
 from tidings.kit.ids import now
-from tidings.kit.tls import https_context
 from tidings.lab.simulator.emails import ArrivedEmail, headers_of
 from tidings.lab.simulator.journal import Journal
 from tidings.lab.simulator.providers.aws.sns import Sns, SnsTarget
@@ -185,8 +184,7 @@ class WebhookSender:
     async def running(self) -> AsyncIterator[None]:
         """Send the events of announced emails while the context is open."""
         timeout = aiohttp.ClientTimeout(total=TIMEOUT)
-        connector = aiohttp.TCPConnector(ssl=https_context())
-        async with aiohttp.ClientSession(connector=connector, timeout=timeout) as self._session:
+        async with aiohttp.ClientSession(timeout=timeout) as self._session:
             workers = [asyncio.create_task(self._run_jobs()) for _ in range(WORKERS)]
             try:
                 yield

@@ -1,13 +1,13 @@
 """Sends requests to one server over one connection, and classifies those without a response."""
 
 import asyncio
+import ssl
 from collections.abc import Mapping
 from urllib.parse import urlsplit
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import Refused
 from tidings.delivery.providers.http import MAX_CONNECT_TIMEOUT, ApiReply
-from tidings.kit.tls import create_client_context
 from tidings.push.providers.apns.connection import Http2Connection, Lost, Unprocessed
 
 TRIES = 2
@@ -33,7 +33,7 @@ class Transport:
         self._authority = parts.netloc
         self._host = parts.hostname or ""
         self._port = parts.port or (443 if parts.scheme == "https" else 80)
-        self._tls = create_client_context(protocol="h2") if parts.scheme == "https" else None
+        self._tls = _create_tls_context() if parts.scheme == "https" else None
         self._connection: Http2Connection | None = None
         self._connecting = asyncio.Lock()
 
@@ -87,3 +87,9 @@ class Transport:
                 transport.abort()
                 raise
         return connection
+
+
+def _create_tls_context() -> ssl.SSLContext:
+    context = ssl.create_default_context()
+    context.set_alpn_protocols(["h2"])
+    return context

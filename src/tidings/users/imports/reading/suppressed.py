@@ -64,7 +64,7 @@ class SuppressionRow:
 def read_ndjson(
     file: TextFile, phones: ImportedPhones, reason: SuppressionReason | None
 ) -> AsyncIterator[SuppressionRow]:
-    """Read an entry from each line, in the format of `POST /v1/suppressions`. `reason` is the default.
+    """Read an entry from each line, in the format of `POST /suppressions`. `reason` is the default.
 
     A line with a provider's name for the address, such as `EmailAddress`, is read like a row of a table.
     """

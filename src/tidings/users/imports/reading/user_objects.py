@@ -31,7 +31,7 @@ _KEEPS_OTHERS = {OtherColumns.ATTRIBUTES, OtherColumns.IGNORE}
 
 
 async def read_ndjson(file: TextFile, options: Options, report: Report) -> AsyncIterator[Row]:
-    """Read a user from each line, in the format of `POST /v1/users`.
+    """Read a user from each line, in the format of `POST /users`.
 
     Raises:
         UnreadableImport: before the first row, if one of the other keys is in doubt.

@@ -18,17 +18,17 @@ from tidings.kit.concurrency.turns import WORKBOOK_BYTES, Demand, Turns, estimat
 from tidings.kit.errors import suggest
 from tidings.kit.heap import return_free_memory
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
+from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 from tidings.users.imports.advice import advise
 from tidings.users.imports.batches import Report, note
 from tidings.users.imports.lines import MAX_BYTES, UNCALCULATED, TooLargeImport, UnreadableImport
 from tidings.users.imports.reading.cells import Cells, ListedGrid, Marks, is_contact
 from tidings.users.imports.reading.sheet_marks import find_marks
 from tidings.users.imports.reading.sheets import Sheet
-lazy from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 
 MAX_PACKED = 16 * 1024 * 1024
 MAX_UNPACKED = 128 * 1024 * 1024
-LIMITS = ProcessLimits(seconds=8, memory=WORKBOOK_BYTES)
+LIMITS = ProcessLimits(seconds=8, memory=WORKBOOK_BYTES, expendable=True)
 """The gateway waits ten seconds for the columns of a sheet."""
 
 _ROWS = msgspec.json.Decoder(Cells)

@@ -79,10 +79,7 @@ async def edit_broadcast(
     status_code=HTTPStatus.ACCEPTED,
     summary="Send a broadcast again to those who failed",
     operation_class=example_of(response_body=examples.RETRY),
-    errors={
-        409: f"`broadcast_ended`: It was stopped, or restored from a backup. {NOT_EDITABLE}",
-        422: UNFIT_VERSION,
-    },
+    errors={409: f"`broadcast_ended`: It was stopped. {NOT_EDITABLE}", 422: UNFIT_VERSION},
 )
 async def retry_broadcast(
     *,
@@ -107,7 +104,6 @@ async def retry_broadcast(
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     if request.user.senders and (message := await broadcasts.message(found.id)):
         await broadcast_planner.check_sender(message, request.user)
-    await broadcast_retrier.refuse_restored(found.id)
     outdated = await find_newer_template(found, broadcast_planner.templates)
     if dry_run or is_dry_run(request):
         skip_barrier(request)

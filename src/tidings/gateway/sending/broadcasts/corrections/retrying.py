@@ -71,19 +71,6 @@ class BroadcastRetrier:
         self._database = database
         self._states = states
 
-    async def refuse_restored(self, broadcast_id: UUID) -> None:
-        """Refuse a broadcast from before a restore, whose failed recipients may have got it after the backup.
-
-        Raises:
-            Conflict: `broadcast_ended`.
-        """
-        if await self._database.fetchval(_IS_RESTORED, broadcast_id):
-            message = (
-                "The broadcast was restored from a backup, so its failed recipients may have received it "
-                "since. Send another broadcast"
-            )
-            raise Conflict(message, code="broadcast_ended")
-
     async def count(self, broadcast_id: UUID) -> BroadcastRetry:
         """The number of recipients whom a retry would include now.
 
@@ -210,7 +197,6 @@ async def _read_failures(
     return [_Failure(**row) for row in rows]
 
 
-_IS_RESTORED = "select is_restored from broadcasts where id = $1"
 _READ = "select status, message = '{}' as is_redacted from broadcasts where id = $1"
 _LOCK = f"{_READ} for no key update"
 # The retry ends at the newest failure, so it never includes its own notifications. From now on, only new

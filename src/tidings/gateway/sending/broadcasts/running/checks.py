@@ -12,10 +12,10 @@ from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
-from tidings.gateway.access.outages import outage_error, requiring_service
 from tidings.gateway.sending.accept.templates import TemplateChecks
 from tidings.gateway.sending.broadcasts.rules import hash_address
 from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.errors import Unavailable
 from tidings.rendering.schemas.secrets import may_be_secret
 
 SECRET_PERSON: Final = (
@@ -96,7 +96,7 @@ class RunningChecks:
             found = await self._users.reachable(query)
         except (RemoteUnavailable, RemoteProblem) as error:
             if not isinstance(error, RemoteProblem) or error.code not in _REMOVED:
-                raise outage_error("users", error, to="check the recipients", retry_after=1) from error
+                raise _users_unavailable_error(error) from error
             return PauseReason(
                 f"{error.problem.detail}. Add it and resume the broadcast, or stop the broadcast"
             )
@@ -112,8 +112,10 @@ class RunningChecks:
 
     async def fetch_people(self, user_ids: Sequence[str]) -> dict[str, Details]:
         """The current details of these users, for the template variable `person`."""
-        with requiring_service("users", to="look up the recipients", retry_after=1):
+        try:
             return await self._users.people(user_ids) if user_ids else {}
+        except (RemoteUnavailable, RemoteProblem) as error:
+            raise _users_unavailable_error(error) from error
 
     async def _category_of(self, message: DeliveryMessage) -> str | PauseReason:
         """Look up the category id of a broadcast's message, or return a reason to pause the broadcast.
@@ -128,6 +130,10 @@ class RunningChecks:
         if has_secret_person(template, message):
             return PauseReason(f"{SECRET_PERSON}. Stop the broadcast")
         return template.category
+
+
+def _users_unavailable_error(error: Exception) -> Unavailable:
+    return Unavailable(f"The user service is not responding: {error}", code="users_unavailable")
 
 
 def has_secret_person(template: CompiledTemplate, message: DeliveryMessage) -> bool:

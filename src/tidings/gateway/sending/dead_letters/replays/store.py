@@ -1,7 +1,7 @@
 """SQL for replays, which turn dead letters into new notifications, and for jobs with many replays."""
 
 from collections import Counter
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from uuid import UUID
 
@@ -10,13 +10,7 @@ import msgspec
 from cachetools import LRUCache
 
 from tidings.contracts.codes import Status
-from tidings.contracts.dead_letters import (
-    ADDRESS_SUPPRESSED,
-    NewReplayJob,
-    ReplayItem,
-    ReplayPlan,
-    ReplayState,
-)
+from tidings.contracts.dead_letters import NewReplayJob, ReplayItem, ReplayPlan, ReplayState
 from tidings.contracts.dead_letters import ReplayJob as Job
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.sending.broadcasts.corrections.repeating import (
@@ -31,7 +25,7 @@ from tidings.kit.audit.store import record as audit
 from tidings.kit.errors import Conflict
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Connection, Database
-from tidings.kit.postgres.planner import PLAN_ONCE
+from tidings.kit.postgres.planner import PLAN_ONCE, planned
 
 START_TIMEOUT = 25.0
 """Time limit for selecting a million dead letters."""
@@ -41,14 +35,10 @@ LEASE_SECONDS = 10.0
 
 SLICE_SECONDS = 0.2
 MAX_SLICE = 200
-MAX_ADDRESS_CHECKS = 500
-"""A plan compares the addresses of so many of the newest dead letters with the suppression list."""
 KNOWN_JOBS = 1_000
 REPLAYED = "replayed"
 ARRIVED = [Status.SENT, Status.DELIVERED]
 
-CountSuppressed = Callable[[Sequence[UUID]], Awaitable[int | None]]
-"""Counts the dead letters with these ids whose address is suppressed. It returns None if that is unknown."""
 Outcomes = dict[str | None, int]
 """The number of a job's dead letters by outcome. Those that are waiting have none."""
 
@@ -96,43 +86,27 @@ class ReplayStore:
         self._database = database
         self._finished: LRUCache[UUID, Outcomes] = LRUCache(KNOWN_JOBS)
 
-    async def plan(
-        self, wanted: NewReplayJob, count_suppressed: CountSuppressed, *, sandbox: bool
-    ) -> ReplayPlan:
+    async def plan(self, wanted: NewReplayJob, *, sandbox: bool) -> ReplayPlan:
         """Count the dead letters that a replay job would replay or skip now, without starting it.
 
         With `sandbox`, only dead letters of test keys count.
         """
-        where, values = filter_sql(wanted.filter, only_tests=sandbox, first=5)
-        terms = (wanted.again, wanted.skip_expired, ARRIVED, MAX_ADDRESS_CHECKS)
-        rows = await self._database.fetch_planned(
-            PLAN_ONCE, _plan_sql(where), *terms, *values, timeout=BACKGROUND_TIMEOUT
-        )
-        counts: Counter[str] = Counter()
-        unchecked = 0
-        for verdict, broadcast_id, count, newest_ids in rows:
-            counts[verdict] += count
-            if verdict != REPLAYED:
-                continue
-            suppressed = await count_suppressed(newest_ids or [])
-            unchecked += count if suppressed is None else count - len(newest_ids or [])
-            skipped = Counter({ADDRESS_SUPPRESSED: suppressed or 0})
-            if broadcast_id:
-                async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
-                    rejected, code = await predict_rejections(
-                        connection, broadcast_id, count - skipped.total()
-                    )
-                skipped[code] += rejected
-            counts[REPLAYED] -= skipped.total()
-            counts.update(skipped)
-        matched = counts.total()
-        replayable = counts.pop(REPLAYED, 0)
+        where, values = filter_sql(wanted.filter, only_tests=sandbox, first=4)
+        statement = _plan_sql(where)
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
+            async with planned(connection, PLAN_ONCE):
+                rows = await connection.fetch(statement, wanted.again, wanted.skip_expired, ARRIVED, *values)
+            counts: Counter[str] = Counter()
+            for verdict, broadcast_id, count in rows:
+                counts[verdict] += count
+                if broadcast_id and verdict == REPLAYED:
+                    rejected, code = await predict_rejections(connection, broadcast_id, count)
+                    counts.update({REPLAYED: -rejected, code: rejected})
         return ReplayPlan(
-            matched=matched,
-            replayable=replayable,
+            matched=sum(counts.values()),
+            replayable=counts.pop(REPLAYED, 0),
             skipped=dict(sorted((+counts).items())),
             broadcast_ids=sorted({row["broadcast_id"] for row in rows} - {None}),
-            unchecked=min(unchecked, replayable),
         )
 
     async def start(self, wanted: NewReplayJob, *, actor: str, sandbox: bool) -> UUID:
@@ -298,7 +272,6 @@ def _plan_sql(where: str) -> str:
     """SQL that counts the dead letters that match `where`, by the verdict of a replay and by broadcast.
 
     `$1` is `again`, `$2` is `skip_expired`, and `$3` lists the states of notifications that have arrived.
-    Each row also lists its ids among the `$4` newest dead letters that may be replayed.
     """
     # Most notifications are still dead-lettered, and an index lists them. Only the others are looked up one
     # by one, and so are those with the priority of broadcasts. If the filter matches few dead letters, only a
@@ -306,7 +279,7 @@ def _plan_sql(where: str) -> str:
     # extra rows have no `otherwise`. Without `offset 0`, each use of `origin` would repeat its look-up.
     return f"""
     with chosen as materialized (
-        select id as letter_id, notification_id, user_id, edits - 'expires_at' <> '{{}}' as is_edited,
+        select notification_id, user_id, edits - 'expires_at' <> '{{}}' as is_edited,
             queue not like '%.queue' and queue not like '%.critical' as may_be_bulk,
             case
                 when redacted_at is not null then 'redacted_dead_letter'
@@ -318,14 +291,8 @@ def _plan_sql(where: str) -> str:
     ), dead as materialized (
         select id from notifications where status = 'dead_lettered' and not $1
         order by id desc limit (select 3 * count(*) from chosen)
-    ), newest as (
-        select letter_id from chosen where verdict is null and otherwise = 'replayed'
-        order by letter_id desc limit $4
     )
-    select coalesce(verdict, its.obstacle, otherwise) as verdict, its.origin as broadcast_id,
-        count(otherwise), array_agg(letter_id) filter (
-            where letter_id >= (select letter_id from newest order by letter_id limit 1)
-        ) as newest_ids
+    select coalesce(verdict, its.obstacle, otherwise) as verdict, its.origin as broadcast_id, count(otherwise)
     from chosen full join dead on dead.id = notification_id
     left join lateral (
         select origin, case
