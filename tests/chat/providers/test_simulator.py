@@ -15,7 +15,7 @@ from tidings.delivery.outcome import ProviderAccepted
 
 services = pytest.mark.parametrize("provider", [one for one in PROVIDERS if one != "webhook"])
 LINK = "https://shop.example/orders/7?a=1&b=2"
-DIRECTION_MARKS = re.compile(r"[\u200e\u200f\u202a-\u202e\u2066-\u2069]")
+DIRECTION_MARKS = re.compile(r"[\u200e\u200f]")
 FAMILY = "👨‍👩‍👧‍👦"
 NAMES = [
     "@everyone @here @channel @ada_l <!channel> <@123> <@&4> <at>Ada</at> <users/all>",
@@ -91,7 +91,7 @@ async def test_fields_arrive_as_text(imitation, provider):
 
     separator = "\n" if provider in {"slack", "discord"} else ": "
     lines = "\n".join(f"{name}{separator}{name}" for name in NAMES)
-    assert DIRECTION_MARKS.sub("", message["text"]).endswith(DIRECTION_MARKS.sub("", lines))
+    assert DIRECTION_MARKS.sub("", message["text"]).endswith(lines)
     assert "Paid\n" in message["text"]
     assert message["mentions"] == []
     assert [one for one in message["links"] if one["text"] != one["url"]] == []
